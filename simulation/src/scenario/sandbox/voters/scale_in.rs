@@ -42,6 +42,10 @@ pub(crate) async fn cycle_costs_nothing<D: SlowReads>(stage: &mut Stage) -> Resu
     eventually(async || must(!find(&volume, &is_copy, 4), "the decommissioned member's data stays")).await?;
     stage.evidence.fact("volume used again", "the data from before the decommission was removed", true);
 
+    // The first size that is declared removes no member.
+    declare_size(stage, Some("4"))?;
+    let is_declared = |seen: &Snapshot| seen.record.as_ref().is_some_and(|record| record.size_declared_on.is_some());
+    stage.until("the declared size to apply", WITHIN, is_declared).await?;
     read_outlasts::<D>(stage, "declared size", |stage| declare_size(stage, Some("3"))).await?;
     declare_size(stage, None)
 }
