@@ -197,8 +197,10 @@ impl Run {
     fn step(&mut self, action: Action, subject: impl ToString, description: String) {
         self.steps.extend(self.wait.take());
         self.steps.push(Step { action, subject: subject.to_string(), description });
-        // The facts after a step are unknown.
-        self.cluster.world.rules = RuleFacts::default();
+        // The facts after a step are unknown, but a cooldown ends whatever they are.
+        let rules = &mut self.cluster.world.rules;
+        rules.outcomes.clear();
+        rules.forecast = Default::default();
     }
 
     fn assume_rules_hold(&mut self) {

@@ -7,7 +7,8 @@ use crate::cli::deploy::render::{load_resource, manifests};
 use crate::http::sample;
 use policies::database::DatabaseTraits;
 use policies::plan::Rule;
-use policies::world::Kept;
+use policies::world::automation::SCALED_UNDER;
+use policies::world::{Kept, SCALED_BY_RULE};
 use protocol::admin::{AdminReport, Goal, Lag, MemberRole};
 use protocol::database::{DatabasePhase, RingMember, RingStatus, Versions};
 use protocol::epoch::Epoch;
@@ -138,6 +139,17 @@ async fn scaling_lists_joins_cleanups_and_decommissions_in_order() {
     assert_eq!(summary(&scaled(5, 3, Some(Kept::Object)).await), "Decommission c-4, Decommission c-3");
     assert_eq!(summary(&scaled(3, 0, None).await), "Terminate c-2, Terminate c-1, Terminate c-0");
     assert_eq!(scaled(3, 50, None).await.members_after, 50);
+}
+
+#[tokio::test]
+async fn removal_of_the_last_rule_shows_the_scale_in_after_the_cooldown() {
+    let (_, mut snapshot) = cluster(5, Some(Kept::Object)).await;
+    snapshot.scale(3).unwrap();
+    let annotations = json!({ SCALED_BY_RULE: "3 to 5", SCALED_UNDER: "an earlier policy" });
+    snapshot.patch_set("c", &json!({ "metadata": { "annotations": annotations } })).unwrap();
+    let forecast = forecast::run(snapshot, Policy::default(), show_progress).unwrap();
+    assert_eq!(summary(&forecast), "Decommission c-4, Decommission c-3");
+    assert!(render(&forecast).contains("no rule is left"), "{}", render(&forecast));
 }
 
 #[tokio::test]

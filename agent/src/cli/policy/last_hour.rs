@@ -49,7 +49,20 @@ pub(super) async fn feed(replay: &mut Replay, kube: &KubeArgs, name: Option<&str
         }
         histories.push((member.clone(), history.ok()));
     }
+    for member in latecomers(&histories) {
+        eprintln!(
+            "warning: {member} has joined or restarted in the tested time: it counts as down before that, which holds rules"
+        );
+    }
     run(replay, &present, &histories)
+}
+
+/// The members whose facts begin later than another's.
+fn latecomers(histories: &Histories) -> Vec<&PilotName> {
+    let start = |history: &Option<FactHistory>| history.as_ref()?.times.front().copied();
+    let Some(earliest) = histories.iter().filter_map(|(_, history)| start(history)).min() else { return Vec::new() };
+    let is_late = |history| start(history).is_some_and(|start| start > earliest + STALE_AFTER_SECONDS);
+    histories.iter().filter(|(_, history)| is_late(history)).map(|(name, _)| name).collect()
 }
 
 pub(super) fn run(replay: &mut Replay, present: &ObservedState, histories: &Histories) -> anyhow::Result<()> {
