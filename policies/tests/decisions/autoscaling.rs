@@ -274,6 +274,12 @@ fn connections_to_every_member_add_none_and_do_not_hold_another_target() {
 }
 
 #[test]
+fn open_connections_add_no_member_while_the_shared_ones_are_unknown() {
+    let cluster = Cluster::of(&mongodb::TRAITS, 3, "bounds: {min: 3, max: 7}, target: {connections: 38}");
+    assert_eq!(cluster.with("connections.open", &[48.0; 3]).after(30).size(), None);
+}
+
+#[test]
 fn load_that_leaves_half_of_the_replicas_unused_adds_none() {
     let with_load = |loads: &[f64]| Cluster::postgresql(5, TARGET).with(CPU, loads);
     for loads in [[5.0, 200.0, 200.0, 0.0, 3.0], [5.0, 200.0, 0.0, 0.0, 3.0]] {

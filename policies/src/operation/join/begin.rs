@@ -155,8 +155,9 @@ fn admission<'a>(cx: &Context<'a>, wanted: &PoolSizes<'_>, name: &PilotName) -> 
     }
     // A spare and the member that it stands in for count as one.
     let members = u32::try_from(record.members.len().saturating_sub(record.spares.0.len())).unwrap_or(u32::MAX);
-    // Members can join out of order. If both bounds then meet, the one beyond the size can leave only after this join.
-    let relieves_leaver = members == size::minimum(cx) && size::beyond(world, record, wanted).is_some();
+    // Members can join out of order. If the cluster can spare none, the one beyond the size can leave only after this join.
+    let is_smallest = size::least(cx).is_some_and(|(_, least)| members == least);
+    let relieves_leaver = is_smallest && size::beyond(world, record, wanted).is_some();
     if members >= limits.max && !relieves_leaver {
         let why = format!("it is blocked from starting: the policy allows at most {} members", limits.max);
         return Admission::Skipped(Blocked::refuse(Rule::Bounds, why));

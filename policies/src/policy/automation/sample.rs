@@ -69,9 +69,14 @@ impl MemberSample {
         }
     }
 
-    /// If a member cannot tell which part of a load is shared, all of it counts.
+    /// If a member cannot tell which part of its CPU time is shared, all of it counts. Not so its connections, of which any
+    /// number may be idle.
     pub(super) fn value(&self, measure: Measure) -> Option<f64> {
-        self.values.get(&measure).or_else(|| self.values.get(&measure.whole()?)).copied()
+        let value = self.values.get(&measure);
+        if value.is_none() && measure == Measure::SharedCpu {
+            return self.values.get(&Measure::CpuPercent).copied();
+        }
+        value.copied()
     }
 }
 
