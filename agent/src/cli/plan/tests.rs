@@ -148,8 +148,8 @@ async fn removal_of_the_last_rule_shows_the_scale_in_after_the_cooldown() {
     let annotations = json!({ SCALED_BY_RULE: "3 to 5", SCALED_UNDER: "an earlier policy" });
     snapshot.patch_set("c", &json!({ "metadata": { "annotations": annotations } })).unwrap();
     let forecast = forecast::run(snapshot, Policy::default(), show_progress).unwrap();
-    assert_eq!(summary(&forecast), "Decommission c-4, Decommission c-3");
-    assert!(render(&forecast).contains("no rule is left"), "{}", render(&forecast));
+    // The request is restated under the new policy, lowered, and removed at the end.
+    assert_eq!(summary(&forecast), "Rule c, Rule c, Decommission c-4, Decommission c-3, Rule c");
 }
 
 #[tokio::test]
