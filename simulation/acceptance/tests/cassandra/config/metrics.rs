@@ -107,6 +107,8 @@ async fn every_metric_agrees_with_nodetool() {
     agrees("cassandra_requests", "write", numbers(&table, "Local write count:")[0], 0.0);
     // nodetool prints no count of range requests.
     agrees("cassandra_requests", "range", f64::from(REQUESTS), 0.0);
+    let local = numbers(&table, "Local read count:")[0] + numbers(&table, "Local write count:")[0];
+    agrees("cassandra_replica_requests", "", local, 0.0);
     for (kind, microseconds) in ["read", "write", "range"].into_iter().zip(numbers(&percentiles, "99%")) {
         // nodetool's histogram also has the probes in it, and the metric is rounded to milliseconds.
         let seconds = microseconds / 1e6;
