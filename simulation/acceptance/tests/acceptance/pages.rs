@@ -398,7 +398,7 @@ const NOT_TYPED: &[(&str, &str)] = &[
     ("pilot approve -n shop remove-datacenter-", "the tests approve the name that the condition shows"),
     ("cargo e2e", "it takes hours"),
     ("cargo soak", "it takes hours, and runs this test"),
-    ("cargo test --profile simulator -p policies ", "it is a measurement, which is run by hand"),
+    ("cargo test --workspace --test decisions learning::", "it is a measurement, which is run by hand"),
     ("cargo run --bin sandbox -- up ", "it stays: simulation/tests/simulation/sandbox_cli.rs runs the built program"),
     ("cargo run --bin sandbox -- chaos ", "the chaos suites run the test build with the same flags"),
     ("export KUBECONFIG", "names that the reader has to fill in"),
