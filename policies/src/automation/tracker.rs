@@ -35,7 +35,7 @@ impl Tracker {
     pub fn update(&mut self, now: Timestamp, world: &ObservedState) -> RuleFacts {
         // The size that a removed rule has left returns to `members` after a cooldown.
         let is_needed = world.policy.has_rules() || world.sets().any(|set| set.automation.scaled.is_some());
-        let Some(facts) = world.record.as_ref().filter(|_| is_needed) else {
+        let (Some(facts), true) = (&world.record, is_needed) else {
             *self = Self::default();
             return RuleFacts::default();
         };
