@@ -109,7 +109,7 @@ impl ScaleRule {
     /// The measures that its expression and its action read.
     pub fn measures(&self) -> Vec<Measure> {
         let mut measures = self.when.measures();
-        // The whole stands in for a part that is unknown, and explains one that is small.
+        // The whole explains a part that is small, and stands in for unknown CPU time.
         measures.extend(self.when.measures().into_iter().filter_map(Measure::whole));
         if !self.goals.is_empty() {
             measures.push(Measure::Hotspot);
