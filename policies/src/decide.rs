@@ -141,7 +141,7 @@ const WHILE_PAUSED: &[Step] = &[
     |cx, plan| spare::takeover::record_gates(cx, plan),
     |cx, plan| spare::give_up(cx, plan),
     |cx, plan| spare::report(cx, plan),
-    |cx, plan| Ok(Some(job::backup::advance(cx, plan.clone())?).filter(|plan| plan.act.is_some())),
+    |cx, plan| Ok(Some(advance_backups(cx, plan.clone())?).filter(|plan| plan.act.is_some())),
 ];
 
 /// Run instead of all others while a part of the cluster state is unreadable, each if the entries beside it are readable.
@@ -210,7 +210,7 @@ pub fn decide(world: &ObservedState, limits: Limits, facts: &RecordFacts) -> Dec
         (None, None) => begin_operation(cx, plan)?,
     };
     let plan = conditions::report(cx, admin::maintain(cx, plan))?;
-    let mut plan = job::backup::advance(cx, plan)?;
+    let mut plan = advance_backups(cx, plan)?;
     if plan.act.is_none()
         && let Some(plan) = run(cx, &mut plan, MAINTENANCE)?
     {
@@ -320,6 +320,10 @@ fn follow_size(cx: &Context<'_>, plan: &mut Plan) -> Result<Option<Plan>, Outran
         Some(revision) => automation::revise(cx, plan, revision),
         None => run(cx, plan, &[replicas::refuse, replicas::give]),
     }
+}
+
+fn advance_backups(cx: &Context<'_>, plan: Plan) -> Decision {
+    job::backup::advance(cx, plan, automation::is_ready_to_scale)
 }
 
 fn report_pause(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outranked> {

@@ -191,8 +191,11 @@ pub(crate) fn enable(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outr
     cx.write(plan.clone(), |record| next.store(record), Rule::Backup, "a backup destination is configured").map(Some)
 }
 
+/// Whether the size would change now. A higher layer knows that, and is asked only before a scheduled task.
+type ReadyToScale = fn(&Context<'_>) -> bool;
+
 /// Starts, advances or ends a task, and keeps the conditions up to date.
-pub(crate) fn advance(cx: &Context<'_>, plan: Plan) -> Decision {
+pub(crate) fn advance(cx: &Context<'_>, plan: Plan, is_ready_to_scale: ReadyToScale) -> Decision {
     let (None, Some(now)) = (&plan.act, cx.world.clock) else { return Ok(plan) };
     let Some(state) = cx.record.jobs.backups.as_deref() else { return Ok(plan) };
     let backups = Backups {
@@ -253,7 +256,7 @@ pub(crate) fn advance(cx: &Context<'_>, plan: Plan) -> Decision {
     }
     match text {
         Some(text) => intake::take(&backups, plan, text),
-        None => schedule::start_due(&backups, plan),
+        None => schedule::start_due(&backups, plan, is_ready_to_scale),
     }
 }
 

@@ -1,11 +1,11 @@
 //! The tasks that the pilots start by themselves: `restoreFrom`, the schedules and retention.
 
 use super::{
-    Backups, Next, Origin, archive, automatic, damage, defaults, destination, drills, keys, reports, retention,
+    Backups, Next, Origin, ReadyToScale, archive, automatic, damage, defaults, destination, drills, keys, reports,
+    retention,
 };
 use crate::assess::activity::{Activity, Conflict, Running};
 use crate::assess::{removal, upgrade_pause};
-use crate::automation;
 use crate::plan::{Decision, Plan, Rule, Verdict};
 use crate::policy::schedule::Schedule;
 use protocol::backup::{Action, BackupTask, LATEST, Outcome, Task};
@@ -21,7 +21,7 @@ const MOST_REPEATS: usize = 2;
 /// A recorded time that is further ahead than this many seconds came from a wrong clock.
 const CLOCK_SKEW: u64 = 300;
 
-pub(super) fn start_due(backups: &Backups<'_>, plan: Plan) -> Decision {
+pub(super) fn start_due(backups: &Backups<'_>, plan: Plan, is_ready_to_scale: ReadyToScale) -> Decision {
     let Backups { cx, state, now, .. } = *backups;
     if state.awaits_restore {
         return restore_new_cluster(backups, plan);
@@ -69,7 +69,7 @@ pub(super) fn start_due(backups: &Backups<'_>, plan: Plan) -> Decision {
         return backups.open(plan, backups.next(), deletion, origin);
     }
     // A scale-in waits for these tasks. If they follow each other without a break, this is its only turn.
-    if automation::is_ready_to_scale(cx) {
+    if is_ready_to_scale(cx) {
         return Ok(plan);
     }
     let policy = &cx.world.policy.backup;
