@@ -12,7 +12,7 @@ import pytest
 # The helpers have assertions too.
 pytest.register_assert_rewrite("adopt", "damage", "drivers", "imports", "secure", "standby", "support", "top", "users")
 
-MODES = ["deployment", "hold", "benchmark", "runbook", "autoscale", "resize", "production"]
+MODES = ["deployment", "hold", "benchmark", "runbook", "autoscale", "maintenance", "resize", "production"]
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:

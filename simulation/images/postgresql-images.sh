@@ -2,7 +2,7 @@
 # Usage: simulation/images/postgresql-images.sh DIRECTORY
 # Builds postgresql.tar (18) and postgresql-17.tar from the servers of .ci/fetch postgresql, without a container engine, and prints the
 # variables that name them. postgresql-pooler.tar has Debian's PgBouncer.
-# With PILOT_POSTGRESQL=17, the tests run on 17.
+# With PILOT_POSTGRESQL=17, the tests run on 17. With WITH_UPGRADES=1, postgresql-before.tar has an earlier minor version.
 #
 # The images have the user, locale, volume, PGDATA, socket directory and stop signal of the official ones, and entry points of our
 # own with the same behavior. Their shared files are in /usr/lib/postgresql/MAJOR/share. They have no JIT compiler, and cannot
@@ -60,9 +60,11 @@ for program in map(pathlib.Path, sys.argv[2:]):
 END
 }
 
-# Usage: build MAJOR ARCHIVE VOLUME PGDATA
+# Usage: build LINE ARCHIVE
 build() {
-  local tree=$work/$1 home=/usr/lib/postgresql/$1 prefix version
+  local major=${1%-before}
+  local tree=$work/$1 home=/usr/lib/postgresql/$major prefix version volume=/var/lib/postgresql data=/var/lib/postgresql/$major/docker
+  if [ "$major" = 17 ]; then volume=/var/lib/postgresql/data data=/var/lib/postgresql/data; fi
   prefix=$(dirname "$(dirname "$(readlink -f "$("$root/.ci/fetch" postgresql "$1")/postgres")")")
   version=$("$prefix/bin/postgres" --version | awk '{ print $3 }')
   names[$1]=lab.local/postgres:$version
@@ -75,10 +77,10 @@ build() {
   # Debian's programs have the socket directory compiled in. These have /tmp, so the server gets a setting, and clients PGHOST.
   echo "unix_socket_directories = '/var/run/postgresql'" >>"$tree$home/share/postgresql.conf.sample"
   mk "${names[$1]}" "$out/$2" --compress none --layer "$(layer base)" --layer "$(layer en_US)" --root-owned --tree "$tree" \
-    --dir var/lib/postgresql=1777,999:999 --dir "${3#/}=1777,999:999" --dir var/run/postgresql=3777,999:999 \
-    --volume "$3" --expose 5432/tcp --stop-signal SIGINT --entry docker-entrypoint.sh --cmd postgres \
+    --dir var/lib/postgresql=1777,999:999 --dir "${volume#/}=1777,999:999" --dir var/run/postgresql=3777,999:999 \
+    --volume "$volume" --expose 5432/tcp --stop-signal SIGINT --entry docker-entrypoint.sh --cmd postgres \
     --env "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:$home/bin" --env LANG=en_US.utf8 \
-    --env "PG_MAJOR=$1" --env "PG_VERSION=$version" --env "PGDATA=$4" --env PGHOST=/var/run/postgresql
+    --env "PG_MAJOR=$major" --env "PG_VERSION=$version" --env "PGDATA=$data" --env PGHOST=/var/run/postgresql
 }
 
 build_pooler() {
@@ -93,11 +95,13 @@ build_pooler() {
 {
   base_layer
   locale_layer
-  build 17 postgresql-17.tar /var/lib/postgresql/data /var/lib/postgresql/data
-  build 18 postgresql.tar /var/lib/postgresql /var/lib/postgresql/18/docker
+  build 17 postgresql-17.tar
+  build 18 postgresql.tar
+  if [ -n "${WITH_UPGRADES:-}" ]; then build "$selected-before" postgresql-before.tar; fi
   build_pooler
 } >&2
 echo "PILOT_E2E_POOLER_IMAGE=lab.local/pgbouncer:1"
 echo "PILOT_E2E_POSTGRESQL_IMAGE=${names[$selected]}"
 echo "PILOT_E2E_POSTGRESQL_17_IMAGE=${names[17]}"
 echo "PILOT_E2E_POSTGRESQL_18_IMAGE=${names[18]}"
+if [ -n "${WITH_UPGRADES:-}" ]; then echo "PILOT_E2E_POSTGRESQL_BEFORE_IMAGE=${names[$selected-before]}"; fi

@@ -15,6 +15,8 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption(
         "--autoscale", type=int, metavar="N", help="run the autoscaling benchmark, with a day of N minutes"
     )
+    parser.addoption("--maintenance", type=int, metavar="N", help="run the maintenance benchmark, with N rounds")
+    parser.addoption("--application", help="with --maintenance, run only this one, such as hikari")
     parser.addoption("--resize", action="store_true", help="change the CPU and memory of running pods instead")
     parser.addoption("--production", action="store_true", help="install the values for production instead")
     parser.addoption("--later", action="store_true", help="start without TLS, and turn it on in steps")

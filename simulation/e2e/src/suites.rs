@@ -357,6 +357,16 @@ fn kubernetes() -> Vec<Suite> {
         .run(Postgresql.python_on_kubernetes("secure", "--autoscale 20"))
         .tier(Tier::Soak)
         .minutes(36),
+        Suite::kubernetes(&[Mysql], "planned-work-mysql", "applications' errors during maintenance")
+            .reads(REAL)
+            .run(Mysql.python_on_kubernetes("secure", "--maintenance 2"))
+            .tier(Tier::Soak)
+            .minutes(30),
+        Suite::kubernetes(&[Postgresql], "planned-work-postgresql", "applications' errors during maintenance")
+            .reads(REAL)
+            .run(Postgresql.python_on_kubernetes("secure", "--maintenance 2"))
+            .tier(Tier::Soak)
+            .minutes(60),
         resize(Mongodb, "the cache follows a memory limit that changes in place"),
         resize(Mysql, "the buffer pool follows a memory limit that changes in place"),
         resize(Postgresql, "CPU changes in place, by the values and by a rule, and each obstacle gives a reason"),

@@ -1,0 +1,139 @@
+"""Runs a step of maintenance while applications use the cluster's Services."""
+
+import copy
+import time
+from collections.abc import Callable
+from contextlib import ExitStack, closing
+from dataclasses import dataclass
+from typing import Any
+
+from support.commands import note, run_line
+
+from secure.applications import Application, running
+from secure.client_errors import POOLER, READS, WRITES, Report
+from secure.cluster import Cluster
+from secure.sessions import MysqlSession, PostgresqlSession, Service
+
+# The applications of a group run together, each on every path. All three would exceed PostgreSQL's 100 connections,
+# and queue for the pooler's 40. Alone, one needs at most 64: 16 writers, 16 readers and 16 from each pod of the pooler.
+GROUPS = {"postgresql": [["hikari"], ["psycopg"], ["go"]], "mysql": [["hikari", "go"]]}
+ROUTES = {"postgresql": [WRITES, READS, POOLER], "mysql": [WRITES, READS]}
+# Errors can follow the end of a step, as when a pilot closes the sessions of a former primary.
+AFTERMATH = 5
+# Twice the time for which HikariCP and psycopg's pool wait for a connection.
+RECOVERY = 60
+
+
+@dataclass(frozen=True)
+class SessionQueries:
+    # A number that is higher for a later session.
+    own: str
+    # Counts the applications' sessions with a lower number.
+    older: str
+
+
+STARTED = "(extract(epoch FROM backend_start) * 1e6)::bigint"
+SESSION_QUERIES = {
+    "postgresql": SessionQueries(
+        f"SELECT {STARTED} FROM pg_stat_activity WHERE pid = pg_backend_pid()",
+        f"SELECT count(*) FROM pg_stat_activity WHERE usename = 'app' AND {STARTED} < {{}}",
+    ),
+    "mysql": SessionQueries(
+        "SELECT connection_id()",
+        "SELECT count(*) FROM information_schema.processlist WHERE user = 'app' AND id < {}",
+    ),
+}
+
+
+def with_role(cluster: Cluster, role: str) -> list[Any]:
+    return [pod for pod in cluster.pods() if pod["metadata"]["labels"].get("pilotmesh.io/role") == role]
+
+
+def await_commits(applications: list[Application], seconds: int) -> list[int]:
+    """Waits until every client has committed once more. Returns for each application how many have not."""
+    since, deadline = time.time(), time.monotonic() + seconds
+    while any(stalled := [each.stalled_clients(since) for each in applications]) and time.monotonic() < deadline:
+        time.sleep(1)
+    return stalled
+
+
+class Benchmark:
+    def __init__(self, cluster: Cluster, groups: list[list[str]], rounds: int) -> None:
+        self.cluster = cluster
+        self.groups = groups
+        self.rounds = rounds
+        self.services = {route: Service(cluster, route.service) for route in ROUTES[cluster.name]}
+
+    def measure(self, title: str, step: Callable[[], object], prepare: Callable[[], object] = lambda: None) -> Report:
+        """Prints the results, and checks that no commit was lost. No application runs during `prepare`."""
+        report = Report()
+        try:
+            for number in range(1, self.rounds + 1):
+                for group in self.groups:
+                    self.renew_token()
+                    prepare()
+                    self.cluster.await_healthy()
+                    note(f"{title}: round {number} of {self.rounds}, with {' and '.join(group)}")
+                    self.run_round(group, step, report)
+        finally:
+            print(f"\n{self.cluster.name}, {title}, rounds: {self.rounds}\n\n{report}")
+        lost = report.acknowledged - set(self.cluster.connect(self.cluster.database.read).replace("|", " ").split())
+        print(f"{len(lost)} of {len(report.acknowledged)} acknowledged keys are missing")
+        assert not lost, sorted(lost)[:20]
+        return report
+
+    def renew_token(self) -> None:
+        """Ten rounds of every step outlast the user's first token."""
+        token = run_line(f"kubectl -n {self.cluster.namespace} create token user --duration=3h")
+        self.cluster.run(f"kubectl config set-credentials user --token={token}")
+
+    def run_round(self, group: list[str], step: Callable[[], object], report: Report) -> None:
+        """New pools, so that each round starts with its readers spread over the replicas."""
+        cluster = self.cluster
+        applications = {}
+        with ExitStack() as stack:
+            for route, service in self.services.items():
+                address = f"{service.address}:{cluster.database.port}"
+                for name in group:
+                    started = running(name, cluster.name, address, service.password, route.work, cluster.directory)
+                    applications[route, name] = stack.enter_context(started)
+            everyone = list(applications.values())
+            await_commits(everyone, 2 * RECOVERY)
+            # psycopg's pool serves its clients while it still opens connections.
+            time.sleep(3)
+            for (route, name), count in zip(applications, await_commits(everyone, RECOVERY), strict=True):
+                application = applications[route, name]
+                evidence = f"{application.transactions()[-1:]} {application.log.read_text()[-2000:]}"
+                assert not count, f"{route.name}, {name}: {count} clients cannot commit before the step: {evidence}"
+            readers = {pod["metadata"]["uid"]: self.sessions(pod) for pod in with_role(cluster, "replica")}
+
+            begun = time.time()
+            step()
+            cluster.await_healthy()
+            note(f"the cluster is healthy after {time.time() - begun:.0f} s")
+            time.sleep(AFTERMATH)
+            stalled = await_commits(everyone, RECOVERY)
+            for pod in with_role(cluster, "replica"):
+                if pod["metadata"]["uid"] in readers:
+                    mark, before = readers[pod["metadata"]["uid"]]
+                    report.bystanders += before
+                    report.cut_off += before - self.sessions(pod, mark)[1]
+
+        for ((route, name), application), count in zip(applications.items(), stalled, strict=True):
+            transactions = application.transactions()
+            report.rows[route, name].add_round([done for done in transactions if done.end > begun], route.work, count)
+            if route.work == "write":
+                report.acknowledged.update(done.key for done in transactions if done.is_committed)
+
+    def sessions(self, pod: Any, mark: int | None = None) -> tuple[int, int]:
+        """A mark, by default for the present, and how many of the applications' sessions on this member are older.
+
+        The server has to count them, because a client of a Service does not know which member it has lost.
+        """
+        member = copy.copy(self.services[READS])
+        member.address = pod["status"]["podIP"]
+        queries = SESSION_QUERIES[self.cluster.name]
+        connect = MysqlSession if self.cluster.name == "mysql" else PostgresqlSession
+        with closing(connect(member)) as session:
+            mark = mark or session.number(queries.own)
+            return mark, session.number(queries.older.format(mark))
