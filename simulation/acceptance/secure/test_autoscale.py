@@ -13,7 +13,7 @@ from support.kubernetes import eventually
 
 from secure.bucket import bucket
 from secure.cluster import Cluster
-from secure.load import clients, read, write
+from secure.load import LIFETIME, clients, read, write
 from secure.sessions import SESSIONS, PostgresqlSession, Service, Session
 from secure.timeline import Timeline, recording
 from secure.volumes import expandable_volumes
@@ -39,6 +39,9 @@ GOAL = {
 NO_SCHEDULES = {"schedule": "never", "drillSchedule": "never"}
 READERS = 18
 WRITES_PER_SECOND = 5
+# The reads a second at which their cost is measured.
+LOW_RATE = 10
+HIGH_RATE = 50
 
 
 @pytest.fixture
@@ -81,23 +84,34 @@ def cpu_seconds(cluster: Cluster, pods: list[str]) -> float:
     return sum(int(cluster.run(f"kubectl exec {pod} -c database -- sh -c '{script}'")) for pod in pods) / 1e9
 
 
+def cores(cluster: Cluster, pods: list[str]) -> float:
+    began = time.monotonic()
+    before = cpu_seconds(cluster, pods)
+    time.sleep(max(0, began + 15 - time.monotonic()))
+    elapsed = time.monotonic() - began
+    return (cpu_seconds(cluster, pods) - before) / elapsed
+
+
 def rate_of_spike(cluster: Cluster, connect: Callable[[], Session]) -> float:
     """The reads a second that take six replicas to the target, so that a day needs the same members anywhere.
 
-    The target leaves out what a replica uses without readers.
+    The target leaves out what a replica uses without readers. It counts their logins, which do not depend on the rate.
     """
     replicas = cluster.run("kubectl get pods -l pilotmesh.io/role=replica -o name").split()
-    first = cpu_seconds(cluster, replicas)
-    time.sleep(20)
-    second = cpu_seconds(cluster, replicas)
-    with clients(2, connect, read, lambda: 10) as reads:
-        time.sleep(20)
-    third = cpu_seconds(cluster, replicas)
+    idle = cores(cluster, replicas)
+    rate = LOW_RATE
+    with clients(READERS, connect, read, lambda: rate) as reads:
+        # The first connections are replaced only after this time.
+        time.sleep(LIFETIME[0])
+        low = cores(cluster, replicas)
+        rate = HIGH_RATE
+        time.sleep(READERS / LOW_RATE)
+        high = cores(cluster, replicas)
     assert not reads.failures
-    idle = (second - first) / 20 / len(replicas)
-    cost = ((third - second) - (second - first)) / len(reads.latencies)
-    note(f"a replica without readers uses {idle:.3f} cores, and a read takes {cost * 1000:.1f} ms of CPU")
-    return 6 * REQUEST * TARGET / 100 / cost
+    cost = (high - low) / (HIGH_RATE - LOW_RATE)
+    logins = low - idle - cost * LOW_RATE
+    note(f"the replicas use {idle:.3f} cores without readers, {logins:.3f} for logins, and {cost * 1000:.1f} ms a read")
+    return (6 * REQUEST * TARGET / 100 - logins) / cost
 
 
 class Diary:
