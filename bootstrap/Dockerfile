@@ -1,9 +1,19 @@
 # Builds the pilot image for the architecture of the container engine. Run it from the root of the repository:
 #
 #   docker build -f bootstrap/Dockerfile -t registry.example/pilot:0.5.0 .
+#
+# `--target pooler` builds an image for `pooler.image` instead.
 
 # It needs Rust, a C compiler and the static C library of glibc 2.34 or later.
 ARG BUILDER=rust:1.100-bookworm
+
+# It comes first, because Docker without its buildx plugin builds every stage before the target.
+FROM debian:13-slim AS pooler
+RUN apt-get update && \
+    apt-get install -y --no-install-recommends pgbouncer && \
+    rm -rf /var/lib/apt/lists/*
+USER 65532:65532
+ENTRYPOINT ["pgbouncer"]
 
 FROM $BUILDER AS build
 WORKDIR /source

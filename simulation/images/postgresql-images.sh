@@ -83,11 +83,16 @@ build() {
     --env "PG_MAJOR=$major" --env "PG_VERSION=$version" --env "PGDATA=$data" --env PGHOST=/var/run/postgresql
 }
 
+# It has the PgBouncer of Debian 13, like the Dockerfile's target `pooler`. That needs newer libraries than the base layer has.
 build_pooler() {
-  local packages
-  mapfile -t packages < <(closure pgbouncer | grep -E '^(pgbouncer|libevent|libc-ares|libssl|libpam0|libsystemd0|libaudit1|libcap)')
+  local packages script
+  mapfile -t packages < <(closure pgbouncer | grep -E '^(libssl|libpam0|libsystemd0|libaudit1|libcap)')
   mkdir -p "$work/pooler/etc"
   unpack "$work/pooler" "${packages[@]}"
+  script=$("$root/.ci/fetch" pgbouncer 1.24)/pgbouncer
+  install -D "$script" "$work/pooler/usr/sbin/pgbouncer"
+  # The script names the program and its libraries by their paths in the cache.
+  tail -n 1 "$script" | tr '":' '\n' | sed -n 's|^/\(.*/\)|\1|p' | sort -u | tar -C / -cT - | tar -C "$work/pooler" -x
   mk lab.local/pgbouncer:1 "$out/postgresql-pooler.tar" --compress none --layer "$(layer base)" --root-owned --tree "$work/pooler" \
     --entry pgbouncer --env PATH=/usr/sbin:/usr/bin
 }
