@@ -8,7 +8,7 @@ use crate::search::SearchReport;
 
 use crate::archive::ArchiveStatus;
 use crate::datacenter::DatacenterReport;
-use crate::id::{OperationId, PilotName};
+use crate::id::{DatabaseIdentity, OperationId, PilotName};
 use crate::named_call::Maintenance;
 use crate::primary::HandOverStatus;
 use crate::rebuild::RebuildStage;
@@ -68,6 +68,12 @@ pub struct AdminReport {
     /// removed without a switchover.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub cannot_hand_over: bool,
+    /// The ID of the member that holds new logins until it is the primary. Its pod joins the write Service at once.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub next_primary: Option<DatabaseIdentity>,
+    /// True on a replica that goes on serving reads during an election. Its pod stays in the read Service.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub keeps_readers: bool,
     /// What would be lost if this member became the primary, and the remedy. A switchover to it is refused.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub unfit_successor: Option<String>,

@@ -7,6 +7,7 @@ use serde::Serialize;
 use std::fmt;
 use std::net::IpAddr;
 use std::str::FromStr;
+use std::time::Duration;
 
 /// The pod label that the write and read Services select on. Only the coordinator sets it.
 pub const ROLE_LABEL: &str = "pilotmesh.io/role";
@@ -29,6 +30,10 @@ impl RoleLabel {
         }
     }
 }
+
+/// How long a primary goes on after its successor has begun to hold logins. The coordinator moves the label meanwhile, and
+/// kube-proxy may delay that change by a second.
+pub const REROUTED_WITHIN: Duration = Duration::from_millis(1_500);
 
 /// The cause of a switchover from a terminating pod.
 pub const TERMINATION: &str = "termination";

@@ -1,9 +1,10 @@
-//! Whether the clients of a member that is being scaled in have finished.
+//! Whether the clients of a member that is about to stop have finished.
 
 use super::primary;
 use crate::world::{Context, ObservedState};
 use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
+use protocol::primary::RoleLabel;
 use protocol::record::{ClusterState, OperationKind};
 use protocol::time::Timestamp;
 use std::collections::BTreeMap;
@@ -39,14 +40,26 @@ fn leaver(record: &ClusterState) -> Option<&PilotName> {
     Some(&intent.kind.subject().name)
 }
 
-/// What this member's server must still stay up for, if anything.
-///
-/// A pod that cannot be taken out of the Services keeps getting clients, so nothing would be gained by waiting.
+/// What the server of a member that is scaled in must still stay up for, if anything.
 pub(crate) fn wait_reason(cx: &Context<'_>, name: &PilotName) -> Option<String> {
-    let elapsed = *cx.world.out_of_service_for.get(name)?;
-    let health = cx.world.health(name).filter(|health| health.counts_transactions)?;
     let timeout = cx.world.policy.scale.drain_timeout;
     let limit = if primary::is_terminating(cx, name) { timeout.min(LIMIT_IF_TERMINATING) } else { timeout };
+    wait_within(cx, name, limit)
+}
+
+/// The same for a replica that restarts. A primary has its switchover instead.
+pub(crate) fn wait_before_restart(cx: &Context<'_>, name: &PilotName) -> Option<String> {
+    let timeout = cx.world.policy.restart.transaction_timeout;
+    if cx.world.role_label(name) != Some(RoleLabel::Replica) || timeout.is_zero() {
+        return None;
+    }
+    wait_within(cx, name, PROPAGATION + timeout)
+}
+
+/// A pod that cannot be taken out of the Services keeps getting clients, so nothing would be gained by waiting.
+fn wait_within(cx: &Context<'_>, name: &PilotName, limit: Duration) -> Option<String> {
+    let elapsed = *cx.world.out_of_service_for.get(name)?;
+    let health = cx.world.health(name).filter(|health| health.counts_transactions)?;
     if elapsed >= limit || cx.world.live_report(name)?.database.phase != DatabasePhase::Serving {
         return None;
     }

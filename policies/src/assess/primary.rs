@@ -33,6 +33,18 @@ pub(crate) fn current<'a>(cx: &Context<'a>) -> Option<&'a PilotName> {
     if claimants.next().is_some() { None } else { Some(first) }
 }
 
+/// The member that holds logins until it is the primary. It does not count beside a primary that is not handing over.
+pub(crate) fn next<'a>(cx: &Context<'a>) -> Option<&'a PilotName> {
+    let mut members = cx.record.members.iter();
+    let identity = cx.record.members.keys().find_map(|name| serving_report(cx, name)?.next_primary.as_ref())?;
+    // One that is reported as failed may only be slow. If it is not, the report of the hold ends.
+    let hands_over = |name| cx.world.admin(name).is_some_and(|report| report.hand_over.is_some());
+    if current(cx).is_some_and(|primary| !hands_over(primary)) {
+        return None;
+    }
+    members.find(|(_, member)| member.identity == *identity).map(|(name, _)| name)
+}
+
 /// Whether this member is a secondary that may serve reads. In an old term, it has only caught up with a deposed primary.
 pub(crate) fn is_caught_up(cx: &Context<'_>, name: &PilotName) -> bool {
     let Some(report) = serving_report(cx, name) else { return false };

@@ -51,21 +51,26 @@ pub(crate) fn drain_for_restart(cx: &Context<'_>, plan: &mut Plan) -> Option<Pla
         let needs_all = world.database_rules().needs_all_members(world);
         needs_all.then(|| "writes could stop if any member left now".to_owned())
     };
+    // A member that is scaled in restarts first if its decommission cannot begin yet.
+    let awaits_clients = |name: &PilotName| {
+        if wanted.exclude(world, name) {
+            clients::wait_reason(cx, name)
+        } else {
+            clients::wait_before_restart(cx, name)
+        }
+    };
     let mut keeps_serving = |name: &PilotName, phase| {
         if phase != DatabasePhase::Serving {
             return false;
         }
-        let Some(why) = why_needed(name) else { return false };
-        let fact = format!("its pod is terminating, but it keeps serving within its grace period, because {why}");
+        let is_needed = why_needed(name)
+            .map(|why| format!("its pod is terminating, but it keeps serving within its grace period, because {why}"));
+        let Some(fact) = is_needed.or_else(|| awaits_clients(name)) else { return false };
         plan.note(Verdict::Wait, name, Rule::ReturnOnClaim, fact);
         true
     };
 
-    // A member that is scaled in restarts first if its decommission cannot begin yet.
-    let has_clients = |name: &PilotName| wanted.exclude(world, name) && clients::wait_reason(cx, name).is_some();
-
-    let (name, report) = waiting
-        .find(|(name, report)| !leaves(name) && !keeps_serving(name, report.database.phase) && !has_clients(name))?;
+    let (name, report) = waiting.find(|(name, report)| !leaves(name) && !keeps_serving(name, report.database.phase))?;
     match hand_over::before_stop(cx, &name, TERMINATION) {
         Some(Progress::Due(_) | Progress::Running) => return None,
         // The pod's deletion cannot be withdrawn, and an orderly stop is better than one at the end of its grace period.

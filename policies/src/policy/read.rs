@@ -513,6 +513,9 @@ mod tests {
                 "replace"
             ]
         );
-        assert_eq!(names_in("spec.restart"), ["backoff", "crashLoop", "stopTimeout", "timeToDrain"]);
+        assert_eq!(
+            names_in("spec.restart"),
+            ["backoff", "crashLoop", "stopTimeout", "timeToDrain", "transactionTimeout"]
+        );
     }
 }

@@ -131,6 +131,8 @@ section! {
 pub const RESTART_STOP_TIMEOUT: Bounds<Duration> = Bounds { min: s(1), default: s(60), max: hours(1) };
 /// Bounds of [`Restart::time_to_drain`].
 pub const RESTART_TIME_TO_DRAIN: Bounds<Duration> = Bounds { min: s(1), default: s(30), max: minutes(10) };
+/// Bounds of [`Restart::transaction_timeout`]. At the most, a switchover still ends before its pilot cancels it.
+pub const TRANSACTION_TIMEOUT: Bounds<Duration> = Bounds { min: s(0), default: s(5), max: s(10) };
 
 section! {
     /// How a pilot restarts and stops its own database. This needs neither the coordinator nor the Kubernetes API.
@@ -149,6 +151,13 @@ section! {
     ///
     /// Source: with little data, draining takes 3–5s and stopping 3s (measured). The default is more than three times that.
     "timeToDrain" time_to_drain: Duration = RESTART_TIME_TO_DRAIN,
+
+    /// A transaction that takes less than this finishes before a switchover or restart of PostgreSQL or MySQL. Longer ones are logged and rolled back.
+    ///
+    /// Raising it lets one slow transaction pause all other writes for longer.
+    ///
+    /// Source: a choice. Common pools wait 30s for a connection.
+    "transactionTimeout" transaction_timeout: Duration = TRANSACTION_TIMEOUT,
 }
 
 /// What the launcher is told, and keeps on its disk for when the agent is away.
@@ -345,6 +354,7 @@ mod tests {
             time_to_drain: s(2),
             backoff: Backoff { from: s(3), to: s(4) },
             crash_loop: CrashLoop { exits: 5, within: s(6) },
+            ..Restart::default()
         };
         let Care { backoff_from, backoff_to, crash_exits, crash_within, stop_timeout, time_to_drain } =
             Care::from(&restart);

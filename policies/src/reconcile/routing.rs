@@ -14,12 +14,14 @@ use protocol::primary::{ROLE_LABEL, RoleLabel};
 use protocol::record::OperationKind;
 use protocol::record::entry::Entry;
 
-/// Changes one label. The former primary loses its label before the new one gets it.
+/// Changes one label. The former primary loses its label before the new one gets it, unless that one holds its logins. Then the
+/// order is reversed, so that the write Service is never empty.
 pub(crate) fn follow(cx: &Context<'_>, plan: &mut Plan) -> Result<Option<Plan>, Outranked> {
     if !cx.world.traits.has_primary {
         return Ok(None);
     }
-    let primary = primary::current(cx);
+    let next = primary::next(cx);
+    let primary = next.or_else(|| primary::current(cx));
     let mut changes = Vec::new();
     for (name, pod) in &cx.world.pods {
         let found = pod.role;
@@ -29,9 +31,13 @@ pub(crate) fn follow(cx: &Context<'_>, plan: &mut Plan) -> Result<Option<Plan>, 
         }
     }
     let is_primary = |label: Option<RoleLabel>| label == Some(RoleLabel::Primary);
-    changes.sort_by_key(|(_, _, found, wanted)| (!is_primary(*found), !is_primary(*wanted)));
+    changes.sort_by_key(|(_, _, found, wanted)| {
+        let (is_former, is_new) = (is_primary(*found), is_primary(*wanted));
+        if next.is_some() { (!is_new, !is_former) } else { (!is_former, !is_new) }
+    });
 
     let mut former_primary_is_labelled = false;
+    let mut next_lacks_label = false;
     for (name, pod, found, wanted) in changes {
         if let Some(why) = cx.world.labels_refused.get(&pod.object.uid) {
             let fact = format!(
@@ -39,16 +45,19 @@ pub(crate) fn follow(cx: &Context<'_>, plan: &mut Plan) -> Result<Option<Plan>, 
             );
             plan.note(Verdict::Refuse, name, Rule::DriftCorrected, fact);
             former_primary_is_labelled |= is_primary(found);
+            next_lacks_label |= next == Some(name);
             continue;
         }
-        if is_primary(wanted) && former_primary_is_labelled {
+        if (is_primary(wanted) && former_primary_is_labelled) || (is_primary(found) && next_lacks_label) {
             continue;
         }
         let fact = match wanted {
+            Some(RoleLabel::Primary) if next.is_some() => "it holds logins until it is the primary: labelling its pod",
             Some(RoleLabel::Primary) => "it is the primary: labelling its pod",
             Some(_) if is_primary(found) => "it is no longer the primary: labelling its pod as a replica",
             Some(_) => "it has caught up with the primary: labelling its pod as a replica",
             None if withholds_label(cx, name) => "this is not the primary site: removing its pod's role label",
+            None if is_primary(found) && next.is_some() => "it is handing over: removing its pod's role label",
             None if is_primary(found) => "it is no longer the primary: removing its pod's role label",
             None if is_leaving(cx, name) => "it is being decommissioned: removing its pod's role label",
             None => "it is not a caught-up secondary: removing its pod's role label",
@@ -99,7 +108,8 @@ fn wanted_label(
     if !cx.record.members.contains_key(name) {
         return None;
     }
-    if primary::is_caught_up(cx, name) {
+    let keeps_readers = primary::serving_report(cx, name).is_some_and(|report| report.keeps_readers);
+    if primary::is_caught_up(cx, name) || (keeps_readers && found == Some(RoleLabel::Replica)) {
         return if is_leaving(cx, name) { None } else { Some(RoleLabel::Replica) };
     }
     let phase = cx.world.live_report(name).map_or(DatabasePhase::Unknown, |report| report.database.phase);

@@ -139,6 +139,9 @@ pub trait HealthDriver: Send + Sync {
     /// Receives the policy's `health.backupPause` in the same way.
     fn set_backup_pause(&self, _pause: Duration) {}
 
+    /// Receives the policy's `restart.transactionTimeout` in the same way.
+    fn set_transaction_timeout(&self, _timeout: Duration) {}
+
     /// Receives the host ID that the cluster state records for this pod, after every event. Must not block.
     ///
     /// A driver uses it to keep clients from committing on a member that is not recorded.

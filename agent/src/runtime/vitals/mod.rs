@@ -48,6 +48,7 @@ pub(super) struct Vitals {
     told_driver: HealthReports,
     failover_mode: Option<FailoverMode>,
     backup_pause: Option<std::time::Duration>,
+    transaction_timeout: Option<std::time::Duration>,
 }
 
 /// A probe's end of the queue.
@@ -81,6 +82,7 @@ impl Vitals {
             told_driver: HealthReports::new(),
             failover_mode: None,
             backup_pause: None,
+            transaction_timeout: None,
         }
     }
 
@@ -186,6 +188,10 @@ impl Vitals {
         let mode = pilot.failover_mode();
         if self.failover_mode.replace(mode) != Some(mode) {
             driver.set_failover_mode(mode);
+        }
+        let timeout = pilot.transaction_timeout();
+        if self.transaction_timeout.replace(timeout) != Some(timeout) {
+            driver.set_transaction_timeout(timeout);
         }
         let pause = pilot.backup_pause();
         if self.backup_pause.replace(pause) != Some(pause) {

@@ -298,6 +298,11 @@ impl Pilot {
         self.setup.rules.policy.health.failover
     }
 
+    /// The `restart.transactionTimeout` of the current policy.
+    pub fn transaction_timeout(&self) -> std::time::Duration {
+        self.setup.rules.policy.restart.transaction_timeout
+    }
+
     /// The `health.backupPause` of the current policy.
     pub fn backup_pause(&self) -> std::time::Duration {
         self.setup.rules.policy.health.backup_pause
