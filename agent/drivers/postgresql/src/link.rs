@@ -9,7 +9,8 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::io;
 use std::path::{Path, PathBuf};
-use steps::database::postgresql::observation::Observation;
+use std::time::Duration;
+use steps::database::postgresql::observation::{Observation, Succession};
 use steps::database::postgresql::slots::Retention;
 use steps::database::postgresql::upgrade::Step;
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncWrite, AsyncWriteExt, BufReader};
@@ -42,6 +43,20 @@ pub(crate) enum Request {
     InTouch(bool),
     /// A majority is running without a primary. Repeated twice a second while that is so.
     ElectionDue,
+    /// Sent on each connection and at each change.
+    Clients(Clients),
+}
+
+/// What the supervisor must know to spare its clients.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub(crate) struct Clients {
+    /// The policy's `restart.transactionTimeout`, once it is known.
+    pub(crate) transaction_timeout: Option<Duration>,
+    /// The primary is about to stop for this member.
+    pub(crate) is_successor: bool,
+    /// On a primary that hands over, how far its successor is.
+    pub(crate) successor: Option<Succession>,
 }
 
 /// From the supervisor to the pilot. A new connection first gets the voter, the status and an observation.

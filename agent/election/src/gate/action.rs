@@ -10,13 +10,13 @@ pub enum Action {
     ///
     /// After a clean shutdown, the position may be read from the WAL instead. The next action then starts the server.
     Restart,
-    /// Close client connections, end replication and replay all WAL. Restart instead if the standby refuses connections
+    /// End replication and replay all WAL. Clients may go on reading. Restart instead if the standby refuses connections
     /// or has a history file above its replayed timeline. Ends as [`Outcome::Sealed`] or [`Outcome::Inconsistent`].
     ///
     /// An incomplete last record that crosses a segment's end is erased first, so that streaming resumes in its segment.
     Disconnect,
     /// Create slots, confirm [`Voters::synchronous_standby_names`], and promote onto the timeline `term`.
-    /// Ends as [`Outcome::Promoted`].
+    /// No client has a session from then until [`Action::Admit`]. Ends as [`Outcome::Promoted`].
     Promote {
         /// The term, and the new timeline.
         term: Term,
@@ -50,7 +50,7 @@ pub enum Action {
     Install,
     /// Admit clients. Ends as [`Outcome::Done`].
     Admit,
-    /// Take a checkpoint, and stop in fast mode. Ends as [`Outcome::Done`].
+    /// Take a checkpoint, let running transactions finish, and stop in fast mode. Ends as [`Outcome::Done`].
     Stop,
 }
 

@@ -144,7 +144,12 @@ impl Pilot {
 
     /// Whether it is the primary, and is stopping for a switchover.
     pub fn is_resigning(&self) -> bool {
-        self.current.leadership.successor.is_some()
+        self.successor().is_some()
+    }
+
+    /// The member to which this primary hands over.
+    pub fn successor(&self) -> Option<VoterId> {
+        self.current.leadership.successor
     }
 
     /// Whether the next [`Event::Timeout`] only ends the wait for the target of a switchover.

@@ -124,7 +124,8 @@ impl Target {
         timeout(LOGIN_WITHIN, self.log_in()).await.map_err(late)?
     }
 
-    async fn log_in(&self) -> Result<Session, SqlError> {
+    /// As [`Self::open`], without a limit.
+    pub(super) async fn log_in(&self) -> Result<Session, SqlError> {
         if self.hosts.is_empty() {
             return Err(SqlError::NotSent("no member has an address".to_owned()));
         }

@@ -81,6 +81,10 @@ impl HealthDriver for Postgresql {
         })
     }
 
+    fn set_transaction_timeout(&self, timeout: std::time::Duration) {
+        self.live.shared().transaction_timeout = Some(timeout);
+    }
+
     /// The peers' health arrives with their election messages.
     fn set_health(&self, own: &MemberHealth, _peers: &HealthReports) {
         let is_sick = own.volume.is_sick();

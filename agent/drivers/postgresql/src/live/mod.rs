@@ -80,6 +80,7 @@ struct Shared {
     backlog: backlog::Backlog,
     /// Whether this member's volume is sick.
     is_sick: bool,
+    transaction_timeout: Option<std::time::Duration>,
     /// The heartbeat that the last check for commits has found.
     probed_commit: Option<Timestamp>,
     /// When a trial login has last found the rules and the databases in order, and in which term of this primary.

@@ -55,6 +55,8 @@ struct Link {
     requests: mpsc::UnboundedSender<link::Request>,
     /// For a voter that is created after it was sent.
     status: Option<Status>,
+    /// What was last sent.
+    clients: link::Clients,
 }
 
 struct Voting<'a> {
@@ -112,6 +114,7 @@ impl Voting<'_> {
                 Some(input) = inputs.recv() => self.step(input).await,
                 () = sleep_until(wake_at) => self.on_timer().await,
             }
+            self.tell_about_clients();
             self.wake_probe_for_news();
         }
     }
@@ -157,7 +160,7 @@ impl Voting<'_> {
         match event {
             LinkEvent::Connected(id, requests) => {
                 tracing::info!(voter = %identity(id), "connected to the supervisor");
-                self.link = Some(Link { id, requests, status: None });
+                self.link = Some(Link { id, requests, status: None, clients: link::Clients::default() });
                 if self.voter_id() != Some(id) {
                     self.forget(None);
                     self.load().await;
@@ -309,6 +312,16 @@ impl Voting<'_> {
             self.mesh.outbox.send(peer, bytes.clone());
         }
         self.last_broadcast = Some(bytes);
+    }
+
+    fn tell_about_clients(&mut self) {
+        let transaction_timeout = self.driver.live.shared().transaction_timeout;
+        let is_successor = self.driver.live.read(|voter| Some(voter.is_announced_successor())) == Some(true);
+        let successor = self.driver.live.read(Voter::stage_of_successor);
+        let clients = link::Clients { transaction_timeout, is_successor, successor };
+        if self.link.as_mut().is_some_and(|link| std::mem::replace(&mut link.clients, clients) != clients) {
+            self.request(link::Request::Clients(clients));
+        }
     }
 
     /// The coordinator moves the primary's label as soon as a probe shows it.

@@ -19,6 +19,8 @@ use tokio_postgres::NoTls;
 const PROGRAM: &str = "pgbouncer";
 const SETTINGS: &str = "pgbouncer.ini";
 const USERS: &str = "users.txt";
+/// The last known primary may have returned as a standby, which would refuse writes with an error that no client retries.
+const ONLY_ON_PRIMARY: &str = "SELECT pg_terminate_backend(pg_backend_pid()) WHERE pg_is_in_recovery()";
 const ANSWER_WITHIN: Duration = Duration::from_secs(15);
 
 /// It starts with its first configuration, so its port opens only when it has a primary.
@@ -141,7 +143,7 @@ fn settings(pooler: &Pooler, primary: SocketAddr, logins: &PoolerLogins) -> Stri
     };
     let mut text = format!(
         "[databases]\n\
-         * = host={} port={PORT}\n\
+         * = host={} port={PORT} connect_query='{ONLY_ON_PRIMARY}'\n\
          [pgbouncer]\n\
          listen_addr = *\n\
          listen_port = {PORT}\n\

@@ -1,11 +1,11 @@
 //! `pilot postgresql pooler` runs PgBouncer in a pod of its own, and keeps it pointed at the primary.
 //!
 //! It holds one session on the primary. The two sides of a hand-over signal through `application_name`, so the pooler needs no
-//! port, token or privilege of its own. See [`pause_all`].
+//! port, token or privilege of its own. See [`request_pause`].
 
 mod bouncer;
 
-use crate::access::{Access, DATABASE, SUPERVISOR};
+use crate::access::{DATABASE, SUPERVISOR};
 use crate::container::{TaskError, failed};
 use crate::dialect;
 use crate::sql::{Connection, Endpoint, Login, SqlError, within};
@@ -21,11 +21,11 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::{Instant, sleep, timeout};
 
 /// The `application_name` of a pooler's session while it passes transactions on, and while it holds them back.
-const ACTIVE: &str = "pilotmesh pooler";
-const PAUSED: &str = "pilotmesh pooler, paused";
+pub(crate) const ACTIVE: &str = "pilotmesh pooler";
+pub(crate) const PAUSED: &str = "pilotmesh pooler, paused";
 /// That of the supervisor's session on a primary that is about to stop.
 const HANDING_OVER: &str = "pilotmesh hand-over";
-/// How long a hand-over waits for the poolers' open transactions.
+/// How long it waits for its open transactions. After that, the supervisor treats its sessions like any others.
 const PAUSE_WITHIN: Duration = Duration::from_secs(5);
 const POLL_EVERY: Duration = Duration::from_millis(200);
 const CONFIGURE_EVERY: Duration = Duration::from_secs(2);
@@ -62,21 +62,9 @@ enum Mode {
     Session,
 }
 
-/// On the primary, waits briefly until no pooler has an open transaction. They stay paused while the returned session is open.
-pub(crate) async fn pause_all(access: &Access) -> Result<Connection, SqlError> {
-    let session = access.supervisor().await?;
-    let active = format!("SELECT FROM pg_stat_activity WHERE application_name = '{ACTIVE}'");
-    let paused = async {
-        session.execute(&format!("SET application_name = '{HANDING_OVER}'")).await?;
-        while !session.rows(&active).await?.is_empty() {
-            sleep(POLL_EVERY / 10).await;
-        }
-        Ok(())
-    };
-    if let Err(error) = within(PAUSE_WITHIN, paused).await {
-        tracing::warn!(%error, "a pooler has not paused, so its open transactions fail");
-    }
-    Ok(session)
+/// A statement for the primary's supervisor. The poolers pause, and stay paused while its session is open.
+pub(crate) fn request_pause() -> String {
+    format!("SET application_name = '{HANDING_OVER}'")
 }
 
 impl Pooler {
@@ -101,6 +89,8 @@ impl Pooler {
         let mut began = Instant::now();
         let mut has_warned = false;
         loop {
+            // Logins must not slow down members that already struggle to elect a primary. One that is held needs no pause after it.
+            let pause = sleep((began.elapsed() / 5).clamp(POLL_EVERY, CONFIGURE_EVERY));
             match within(SEARCH_WITHIN, self.find_primary()).await {
                 Ok((address, session)) => {
                     tracing::info!(%address, "connected to the primary");
@@ -118,8 +108,7 @@ impl Pooler {
                 }
                 Err(_) => {}
             }
-            // Logins must not slow down members that already struggle to elect a primary.
-            sleep((began.elapsed() / 5).clamp(POLL_EVERY, CONFIGURE_EVERY)).await;
+            pause.await;
         }
     }
 

@@ -2,7 +2,7 @@
 
 use super::server::Server;
 use super::waiting::Interrupt;
-use super::{clone, primary, refused, rewind, seal, unlogged};
+use super::{clone, primary, refused, rewind, seal, succession, unlogged};
 use crate::container::TaskError;
 use election::gate::{Action, Outcome};
 use std::sync::Arc;
@@ -75,9 +75,10 @@ async fn perform(server: Arc<Server>, action: Action, interrupt: Interrupt) -> R
 }
 
 #[allow(clippy::wildcard_enum_match_arm, reason = "`Action` is not exhaustive")]
-async fn dispatch(server: &Server, action: &Action, interrupt: &Interrupt) -> Result<Outcome, TaskError> {
+async fn dispatch(server: &Arc<Server>, action: &Action, interrupt: &Interrupt) -> Result<Outcome, TaskError> {
     let term = server.term();
     if matches!(action, Action::Connect(_) | Action::CatchUp(_) | Action::Clone { .. }) {
+        succession::give_up(server);
         unlogged::discard(server).await;
     }
     match action {
@@ -97,6 +98,9 @@ async fn dispatch(server: &Server, action: &Action, interrupt: &Interrupt) -> Re
             server.running()?;
             server.configure(|intent| intent.admitted = true).await?;
             server.closed().has_tried_rules = false;
+            if server.upstream().await.is_none() {
+                succession::admit(server);
+            }
         }
         Action::Stop => primary::resign(server).await,
     }

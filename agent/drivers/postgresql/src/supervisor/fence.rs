@@ -23,7 +23,7 @@ pub(super) fn is_set(launch: &Launch) -> bool {
 }
 
 /// The session of a dropped role has no name, and neither has a login in progress.
-fn is_not_ours(pilot: &str) -> String {
+pub(super) fn is_not_ours(pilot: &str) -> String {
     format!("(usename NOT IN ('{SUPERVISOR}', {})) IS NOT FALSE", literal(pilot))
 }
 

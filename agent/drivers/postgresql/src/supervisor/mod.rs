@@ -6,12 +6,16 @@ mod accounts;
 mod action;
 mod clone;
 mod closed;
+mod closing_sessions;
 mod database;
+mod door;
+mod drain;
 mod duties;
 mod early_start;
 mod failures;
 pub(crate) mod fence;
 mod heartbeat;
+mod held_logins;
 mod identify;
 pub(crate) mod last_commits;
 mod listener;
@@ -29,6 +33,7 @@ mod session;
 mod slots;
 mod start;
 mod subscriptions;
+mod succession;
 mod tablespaces;
 mod timelines;
 mod tool;
@@ -51,6 +56,7 @@ use failures::Failures;
 use policies::database::postgresql::wraparound::TRANSACTION_IDS_EXHAUSTED;
 use rewind_mark::RewindMark;
 use server::Server;
+use session::Session;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -63,6 +69,7 @@ use upgrade::Upgrade;
 const RETRY_EVERY: Duration = Duration::from_secs(1);
 /// A shutdown that takes longer becomes an immediate one.
 const SHUTDOWN_WITHIN: Duration = Duration::from_secs(120);
+const DRAIN_ANSWERS_WITHIN: Duration = Duration::from_secs(1);
 
 /// What wakes the loop.
 #[derive(Debug)]
@@ -100,6 +107,7 @@ struct Supervisor {
 pub(crate) async fn run(launch: &Launch) -> Result<(), TaskError> {
     let terminate = signal(SignalKind::terminate()).map_err(refused)?;
     let interrupt = signal(SignalKind::interrupt()).map_err(refused)?;
+    door::ignore_knocks().map_err(refused)?;
     let files = &launch.files;
     let Some(member) = files.member().map_err(failed("read the identity in", &files.root))? else {
         return Err(refused(format!("the volume has lost its identity: {REPLACE_MEMBER}")));
@@ -185,6 +193,15 @@ impl Supervisor {
             Input::Request(Request::ElectionDue) => {
                 self.server.closed().election_due = Some(Instant::now().into_std());
                 self.start_early().await;
+            }
+            Input::Request(Request::Clients(clients)) => {
+                if let Some(timeout) = clients.transaction_timeout {
+                    self.server.transaction_timeout.send_replace(timeout);
+                }
+                self.server.successor.send_replace(clients.successor);
+                if clients.is_successor {
+                    succession::prepare(&self.server);
+                }
             }
             Input::Converted => {
                 self.upgrade.is_converting = false;
@@ -365,8 +382,21 @@ impl Supervisor {
                 persist(&self.server, memory).await?;
             }
         }
+        if self.may_drain() {
+            succession::dismiss(&self.server);
+            let mut session = Session::with_deadline(&self.server.launch.access, DRAIN_ANSWERS_WITHIN);
+            let limit = *self.server.transaction_timeout.borrow();
+            drain::finish_transactions(&self.server, &mut session, limit, drain::Then::Stop).await;
+        }
         self.server.stop(SHUTDOWN_WITHIN).await;
         Ok(())
+    }
+
+    /// A primary that has not handed over must not delay the failover.
+    fn may_drain(&self) -> bool {
+        let seen = self.server.seen();
+        let has_successors = self.server.voters().is_some_and(|voters| voters.standbys_needed() > 0);
+        seen.admitted && seen.answers && !has_successors && !self.server.is_sick.load(Ordering::Relaxed)
     }
 
     /// What the gate stores when its action ends and no other may begin.

@@ -9,6 +9,8 @@ use crate::container::{TaskError, failed};
 use rustix::process::Signal;
 use std::convert::Infallible;
 use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 use tokio::process::Command;
 use tokio::sync::{mpsc, watch};
@@ -25,7 +27,11 @@ pub(super) struct Postmaster {
     pub(super) system_identifier: u64,
     /// `wal_segment_size`, in bytes.
     pub(super) segment_size: u64,
+    /// That of the primary, which a standby's is never below.
+    pub(super) max_connections: usize,
     pub(super) reach: Reach,
+    /// Whether the supervisor has begun a smart shutdown.
+    refuses_logins: Arc<AtomicBool>,
     started: Instant,
     /// How it ended.
     exit: watch::Receiver<Option<String>>,
@@ -43,15 +49,18 @@ impl Postmaster {
     ) -> Result<Self, TaskError> {
         let system_identifier = control.number(SYSTEM_IDENTIFIER).ok_or_else(unreadable_control)?;
         let segment_size = control.number("Bytes per WAL segment").ok_or_else(unreadable_control)?;
+        let max_connections = control.number("max_connections setting").ok_or_else(unreadable_control)?;
         let mut child = command.spawn().map_err(failed("run", &binaries.path("postgres")))?;
         let pid = child.id().ok_or_else(|| refused("the server has no process ID"))?;
         tracing::info!(pid, version = %binaries.version, "started the server");
         let (exited, exit) = watch::channel(None);
         let pid_file = data_dir.join("postmaster.pid");
+        let refuses_logins = Arc::new(AtomicBool::new(false));
+        let is_intended = Arc::clone(&refuses_logins);
         tokio::spawn(async move {
             let status = tokio::select! {
                 status = child.wait() => status,
-                never = hurry_shutdown(pid, &pid_file) => match never {},
+                never = hurry_shutdown(pid, &pid_file, &is_intended) => match never {},
             };
             let how = status.map_or_else(|error| error.to_string(), |status| status.to_string());
             tracing::info!(pid, %how, "the server has exited");
@@ -59,7 +68,17 @@ impl Postmaster {
             // This fails only while the supervisor exits.
             let _ = inputs.send(Input::Exited);
         });
-        Ok(Self { pid, binaries, system_identifier, segment_size, reach, started: Instant::now(), exit })
+        Ok(Self {
+            pid,
+            binaries,
+            system_identifier,
+            segment_size,
+            max_connections,
+            reach,
+            refuses_logins,
+            started: Instant::now(),
+            exit,
+        })
     }
 
     pub(super) fn uptime(&self) -> Duration {
@@ -81,6 +100,15 @@ impl Postmaster {
         }
     }
 
+    /// Begins a smart shutdown, in which sessions go on and logins get SQLSTATE 57P03. Returns false if it has already begun.
+    pub(super) fn refuse_logins(&self) -> bool {
+        let is_first = !self.refuses_logins.swap(true, Ordering::Relaxed);
+        if is_first {
+            self.signal(Signal::TERM);
+        }
+        is_first
+    }
+
     /// Returns whether it has exited in this time.
     pub(super) async fn exits_within(&self, limit: Duration) -> bool {
         let mut exit = self.exit.clone();
@@ -95,10 +123,11 @@ impl Postmaster {
 
 /// Turns a smart shutdown, as after a plain `kill`, into a fast one. It admits no new client, and would wait for the pilots'
 /// sessions without end. The server ignores the signal in any other shutdown.
-async fn hurry_shutdown(pid: u32, pid_file: &Path) -> Infallible {
+async fn hurry_shutdown(pid: u32, pid_file: &Path, is_intended: &AtomicBool) -> Infallible {
     loop {
         tokio::time::sleep(READ_STATUS_EVERY).await;
-        if tokio::fs::read_to_string(pid_file).await.is_ok_and(|text| is_stopping(&text, pid)) {
+        let is_stopping = tokio::fs::read_to_string(pid_file).await.is_ok_and(|text| is_stopping(&text, pid));
+        if is_stopping && !is_intended.load(Ordering::Relaxed) {
             processes::signal(pid, Signal::INT);
         }
     }

@@ -1,13 +1,14 @@
 //! The actions of a primary: promotion, a change of its voters, and the stop for a switchover.
 
 use super::closed::{Reach, STOPPED_PRIMARY};
+use super::drain::{self, Then};
 use super::postmaster::Postmaster;
 use super::seal::{answers, confirm, resume};
 use super::server::Server;
 use super::session::{Session, is_temporary, lacks_database};
 use super::unlogged::{self, Returned, Shutdown};
 use super::waiting::{Pace, Unchanged, showing_progress};
-use super::{accounts, database, early_start, refused, slots, tablespaces, timelines};
+use super::{accounts, database, early_start, refused, resignation, slots, succession, tablespaces, timelines};
 use crate::access::PRIVATE;
 use crate::container::{TaskError, failed};
 use crate::sql::SqlError;
@@ -58,6 +59,7 @@ pub(super) async fn promote(server: &Server, term: Term, voters: &Voters) -> Res
         resume(server, Reach::Members).await?;
     }
     let postmaster = server.running()?;
+    succession::exclude_clients(server).await?;
     let names = voters.synchronous_standby_names(server.me, term);
     let standbys = server.standbys(Some(voters));
     server.configure(|intent| intent.standby_names = Some(names.clone())).await?;
@@ -182,17 +184,30 @@ pub(super) async fn resign(server: &Server) {
         return server.stop(SICK_STOP_WITHIN).await;
     }
     let mut session = Session::with_deadline(&server.launch.access, CHECKPOINT_WITHIN);
+    // The poolers stay paused until this session ends with the server.
+    let mut last = Session::new(&server.launch.access);
     let prepare = async {
         if let Err(error) = checkpoint_until_quick(&mut session).await {
             tracing::warn!(%error, "cannot take a checkpoint before the shutdown");
         }
-        if let Err(error) = session.rows(END_LOGICAL_SENDERS).await {
+        session.close();
+        if succession::await_successor(server).await
+            && let Err(error) = last.rows("CHECKPOINT").await
+        {
+            tracing::warn!(%error, "cannot take the last checkpoint before the shutdown");
+        }
+        if let Err(error) = last.rows(&crate::pooler::request_pause()).await {
+            tracing::warn!(%error, "cannot pause the poolers");
+        }
+        // Without its pilot, the pod is in no Service, and new connections fail until another member is the primary.
+        let is_unready = server.closed().heard.elapsed() > resignation::SILENT_AFTER;
+        let limit = if is_unready { Duration::ZERO } else { *server.transaction_timeout.borrow() };
+        drain::finish_transactions(server, &mut last, limit, Then::Stop).await;
+        if let Err(error) = last.rows(END_LOGICAL_SENDERS).await {
             tracing::warn!(%error, "cannot end the logical senders before the shutdown");
         }
-        let pause = crate::pooler::pause_all(&server.launch.access).await;
-        pause.inspect_err(|error| tracing::warn!(%error, "cannot pause the poolers"))
     };
-    let _pause = showing_progress(server, prepare).await;
+    showing_progress(server, prepare).await;
     server.stop(STOP_WITHIN).await;
     server.closed().clean_state = Some(STOPPED_PRIMARY);
 }

@@ -8,6 +8,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 const POLL: Duration = Duration::from_millis(10);
+const SUSPENDED_EVERY: Duration = Duration::from_micros(100);
 const WARN_EVERY: Duration = Duration::from_secs(10);
 
 /// The process that replays WAL.
@@ -48,6 +49,56 @@ fn replayed_segment(title: &str) -> Option<Segment> {
     Segment::parse(name.trim_end_matches(['\0', ' ']))
 }
 
+/// What a child of the postmaster shows as its command line, such as `postgres: orders: app shop 10.0.0.7(5555) idle`.
+pub(super) struct Title(Option<String>);
+
+impl Title {
+    pub(super) fn of(pid: u32) -> Self {
+        Self::parse(&read(pid, "cmdline"))
+    }
+
+    /// A child that has just been forked has no title yet.
+    fn parse(command_line: &str) -> Self {
+        Self(
+            command_line
+                .strip_prefix("postgres")
+                .filter(|rest| rest.starts_with(": "))
+                .map(|title| title.trim_end_matches(['\0', ' ']).to_owned()),
+        )
+    }
+
+    fn is_doing(&self, activity: &str) -> bool {
+        // The client's address ends in a bracket, which tells a backend from the startup process.
+        let before = self.0.as_ref().and_then(|title| title.strip_suffix(activity));
+        before.is_some_and(|before| before.ends_with(") ") || before.ends_with("] "))
+    }
+
+    pub(super) fn has_user(&self, user: &str) -> bool {
+        let forms = [format!(": {user} "), format!(": walsender {user} ")];
+        self.0.as_ref().is_some_and(|title| forms.iter().any(|form| title.contains(form)))
+    }
+
+    /// Whether it is, or may turn out to be, a backend that has not finished its login.
+    pub(super) fn logs_in(&self) -> bool {
+        self.0.is_none() || ["initializing", "authentication", "startup"].into_iter().any(|step| self.is_doing(step))
+    }
+
+    /// Whether it is in the last step of its login.
+    pub(super) fn is_authenticated(&self) -> bool {
+        self.is_doing("startup")
+    }
+
+    /// Whether it is between transactions.
+    pub(super) fn is_idle(&self) -> bool {
+        self.is_doing("idle")
+    }
+
+    pub(super) fn ends_transaction(&self) -> bool {
+        let awaits_standbys = self.0.as_ref().is_some_and(|title| title.contains(" waiting for "));
+        awaits_standbys || self.is_doing("COMMIT") || self.is_doing("ROLLBACK")
+    }
+}
+
 pub(super) fn children(parent: u32) -> Vec<u32> {
     // Not every kernel has this file.
     if let Ok(listed) = fs::read_to_string(format!("/proc/{parent}/task/{parent}/children")) {
@@ -71,6 +122,27 @@ pub(super) fn signal(pid: u32, signal: Signal) {
     if let Err(error) = kill_process(target, signal) {
         tracing::debug!(pid, ?signal, %error, "cannot signal a process");
     }
+}
+
+pub(super) fn signal_all(pids: &[u32], with: Signal) {
+    for pid in pids {
+        signal(*pid, with);
+    }
+}
+
+/// Sends `SIGSTOP`, and blocks until it has taken effect. Returns false if that takes longer than `limit`.
+pub(super) fn suspend(pids: &[u32], limit: Duration) -> bool {
+    signal_all(pids, Signal::STOP);
+    let began = Instant::now();
+    let runs =
+        |pid: &u32| read(*pid, "stat").rsplit_once(") ").is_some_and(|(_, state)| state.starts_with(['R', 'S', 'D']));
+    while pids.iter().any(runs) {
+        if began.elapsed() > limit {
+            return false;
+        }
+        std::thread::sleep(SUSPENDED_EVERY);
+    }
+    true
 }
 
 /// Kills these programs where they work in `directory`, and returns once none is left.
@@ -123,6 +195,29 @@ mod tests {
         assert_eq!(replayed_segment("postgres: startup waiting for 00000001000000000000000A\0"), Some(Segment(0xA)));
         assert_eq!(replayed_segment("postgres: startup \0"), None);
         assert_eq!(replayed_segment("postgres: walreceiver streaming 0/3000000"), None);
+    }
+
+    #[test]
+    fn title_tells_logins_from_sessions_and_from_the_servers_own_processes() {
+        for (command_line, logs_in, is_idle) in [
+            ("/usr/bin/postgres\0-D\0/data\0", true, false),
+            ("postgres: orders: app shop 10.0.0.7(5555) authentication\0\0", true, false),
+            ("postgres: app shop [local] startup \0", true, false),
+            ("postgres: orders: startup \0", false, false),
+            ("postgres: app shop ::1(5555) idle\0\0", false, true),
+            ("postgres: app shop 10.0.0.7(5555) idle in transaction\0", false, false),
+            ("postgres: walreceiver idle\0", false, false),
+        ] {
+            let title = Title::parse(command_line);
+            assert_eq!((title.logs_in(), title.is_idle()), (logs_in, is_idle), "{command_line}");
+        }
+    }
+
+    #[test]
+    fn database_or_cluster_with_a_users_name_is_not_that_user() {
+        assert!(Title::parse("postgres: orders: pilot postgres [local] startup").has_user("pilot"));
+        assert!(Title::parse("postgres: walsender pilot 10.0.0.8(4444) startup").has_user("pilot"));
+        assert!(!Title::parse("postgres: pilot: app pilot [local] startup").has_user("pilot"));
     }
 
     #[test]

@@ -7,7 +7,7 @@ use super::session::{Session, is_temporary};
 use super::start::{self, BACKUP_START, CONSISTENT_AT, Prepared, REDO};
 use super::timelines::{self, Segment};
 use super::waiting::{Pace, Unchanged};
-use super::{identify, processes, refused};
+use super::{identify, processes, refused, succession};
 use crate::container::TaskError;
 use crate::sql::{Row, SqlError, literal, within};
 use crate::volume::Files;
@@ -36,12 +36,13 @@ const STUCK_FOR: Duration = Duration::from_secs(5);
 /// wait after an attempt to stream that took longer than `wal_retrieve_retry_interval`.
 const REPLAY: &str = "SELECT wait_event = 'RecoveryRetrieveRetryInterval' \
     AND NOT EXISTS (SELECT FROM pg_stat_wal_receiver), pg_is_wal_replay_paused(), pg_last_wal_replay_lsn(), \
-    wait_event IN ('RecoveryRetrieveRetryInterval', 'RecoveryWalStream'), pg_last_wal_receive_lsn() \
+    wait_event IN ('RecoveryRetrieveRetryInterval', 'RecoveryWalStream'), pg_last_wal_receive_lsn(), \
+    wait_event_type IN ('Lock', 'BufferPin') OR wait_event ~ '^(RecoveryConflict|ProcSignalBarrier)' \
     FROM pg_stat_activity WHERE backend_type = 'startup'";
 const POSITIONS: &str = "SELECT pg_last_wal_replay_lsn(), pg_last_wal_receive_lsn()";
-/// Lists every process. A promotion would wait for a slot synchronization that hangs on the old primary.
-const END_SESSIONS: &str = "SELECT pid, CASE WHEN backend_type IN ('client backend', 'walsender', 'slotsync worker') \
-    AND usename IS DISTINCT FROM current_user THEN pg_terminate_backend(pid) END FROM pg_stat_activity";
+/// Replay would wait for them for `max_standby_streaming_delay`, and the election with it.
+const END_TRANSACTIONS: &str = "SELECT pg_terminate_backend(pid) FROM pg_stat_activity \
+    WHERE backend_type = 'client backend' AND xact_start IS NOT NULL AND usename <> current_user";
 
 /// What a standby's startup process does.
 pub(super) struct Replay {
@@ -50,6 +51,8 @@ pub(super) struct Replay {
     /// It needs more WAL, which a receiver may be trying to get.
     pub(super) awaits_wal: bool,
     pub(super) is_paused: bool,
+    /// It waits for a client's transaction.
+    is_blocked: bool,
     pub(super) replayed: Lsn,
     pub(super) received: Option<Lsn>,
 }
@@ -63,6 +66,7 @@ impl Replay {
             replayed: replayed(&row, 2)?,
             awaits_wal: row.flag(3),
             received: row.lsn(4),
+            is_blocked: row.flag(5),
         })
     }
 }
@@ -222,14 +226,29 @@ pub(super) async fn seal_started(
 
 async fn seal_in_place(server: &Server) -> Result<Option<Position>, TaskError> {
     let postmaster = server.running()?;
-    server.configure(|intent| *intent = Intent::default()).await?;
+    let seal = |intent: &mut Intent| {
+        *intent = Intent { keeps_clients: intent.admitted || intent.keeps_clients, ..Intent::default() };
+    };
+    server.configure(seal).await?;
     confirm(server, "primary_conninfo", "").await?;
-    end_sessions(server, &postmaster, END_SESSIONS).await?;
+    end_all_but_readers(server).await?;
     tokio::select! {
         result = replay_all(server, &postmaster) => result,
         () = await_stuck(server, &postmaster) => Err(refused("its replay does not advance")),
         () = await_wrong_reach(server) => Ok(None),
     }
+}
+
+/// A promotion would wait for a slot synchronization that hangs on the old primary, and a backup must not span two timelines.
+async fn end_all_but_readers(server: &Server) -> Result<(), TaskError> {
+    let access = &server.launch.access;
+    let end = format!(
+        "SELECT pg_terminate_backend(pid) FROM pg_stat_activity \
+         WHERE backend_type IN ('walsender', 'slotsync worker') OR (backend_type = 'client backend' AND usename = {})",
+        literal(&access.pilot()?.username)
+    );
+    Session::new(access).rows(&end).await?;
+    Ok(())
 }
 
 /// Returns once the startup process has stopped replaying, reading and writing.
@@ -244,7 +263,7 @@ async fn await_stuck(server: &Server, postmaster: &Postmaster) {
     }
 }
 
-/// Runs a query like [`END_SESSIONS`], and ends the processes that it does not list.
+/// Runs a query that lists every process and ends some, and ends those that it does not list.
 ///
 /// A backend that is still authenticating has the old `pg_hba.conf`, and is not listed yet.
 pub(super) async fn end_sessions(server: &Server, postmaster: &Postmaster, query: &str) -> Result<(), TaskError> {
@@ -331,6 +350,13 @@ async fn replay_all(server: &Server, postmaster: &Postmaster) -> Result<Option<P
             }
             tracing::info!("resuming paused replay");
             session.rows("SELECT pg_wal_replay_resume()").await?;
+        } else if replay.is_blocked {
+            tracing::info!("ending the readers' transactions, because replay waits for one");
+            session.rows(END_TRANSACTIONS).await?;
+            // A held login has a lock on its database, and takes no part in a barrier.
+            if pace.elapsed() > ANSWER_WITHIN {
+                succession::dismiss(server);
+            }
         } else if replay.lacks_wal {
             // Only now is the received LSN final. The timeline is read last, so it is never older than the LSN.
             let row = session.row(POSITIONS).await?;

@@ -2,6 +2,7 @@
 
 use super::closed::{Closed, Reach};
 use super::postmaster::Postmaster;
+use super::succession::{self, Held};
 use super::{Input, processes, refused};
 use crate::container::binaries::Binaries;
 use crate::container::config::{Config, Stage, Stream, Wanted};
@@ -14,13 +15,14 @@ use driver_core::volume::if_found;
 use election::command::{Role, Status};
 use election::gate::Upstream;
 use election::{History, Position, Stamp, Term, VoterId, Voters};
+use policies::policy::TRANSACTION_TIMEOUT;
 use rustix::process::Signal;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
-use steps::database::postgresql::observation::Observation;
+use steps::database::postgresql::observation::{Observation, Succession};
 use steps::database::postgresql::slots::Retention;
 use tokio::process::Command;
 use tokio::sync::{Notify, mpsc, watch};
@@ -42,6 +44,8 @@ pub(super) struct Intent {
     pub(super) standby_names: Option<String>,
     /// The gate admits clients.
     pub(super) admitted: bool,
+    /// `pg_hba.conf` still has their rules from an earlier term. After a promotion, their logins are held instead.
+    pub(super) keeps_clients: bool,
     /// The primary refuses them all the same, because it cannot commit.
     pub(super) stalled: bool,
     pub(super) synchronized_standby_slots: Option<String>,
@@ -75,6 +79,11 @@ pub(super) struct Server {
     pub(super) probe_requested: Notify,
     /// Whether the pilot finds the volume sick.
     pub(super) is_sick: AtomicBool,
+    /// The policy's `restart.transactionTimeout`.
+    pub(super) transaction_timeout: watch::Sender<Duration>,
+    /// On a primary that hands over, how far its successor is.
+    pub(super) successor: watch::Sender<Option<Succession>>,
+    held: Mutex<Held>,
     closed: Mutex<Closed>,
     probe: Mutex<Option<Stamp>>,
     retention: Mutex<Option<Retention>>,
@@ -110,6 +119,9 @@ impl Server {
             followed: watch::Sender::new(None),
             probe_requested: Notify::new(),
             is_sick: AtomicBool::new(false),
+            transaction_timeout: watch::Sender::new(TRANSACTION_TIMEOUT.default),
+            successor: watch::Sender::new(None),
+            held: Mutex::default(),
             closed: Mutex::new(Closed::new()),
             probe: Mutex::new(None),
             retention: Mutex::new(None),
@@ -121,6 +133,10 @@ impl Server {
 
     pub(super) fn closed(&self) -> MutexGuard<'_, Closed> {
         lock(&self.closed)
+    }
+
+    pub(super) fn held(&self) -> MutexGuard<'_, Held> {
+        lock(&self.held)
     }
 
     /// Whether a server runs, and has its TCP port.
@@ -227,7 +243,11 @@ impl Server {
         let postmaster = self.postmaster();
         if written.is_ok() {
             let is_admitted = postmaster.is_some() && settings.intent.admitted && !settings.intent.stalled;
-            self.observe(|seen| seen.admitted = is_admitted);
+            let keeps_clients = postmaster.is_some() && wanted.admits_clients && wanted.stage == Stage::Standby;
+            self.observe(|seen| {
+                seen.admitted = is_admitted;
+                seen.keeps_clients = keeps_clients;
+            });
         }
         // SIGHUP kills a postmaster that has not yet set up its handlers, which it does before it listens.
         if settings.must_reload
@@ -258,7 +278,8 @@ impl Server {
         }
         wanted.is_fenced = super::fence::is_set(&self.launch);
         let is_held = self.observation.borrow().upgrade.holds_clients;
-        wanted.admits_clients = intent.admitted && !intent.stalled && !is_held && !wanted.is_fenced;
+        wanted.admits_clients =
+            (intent.admitted || intent.keeps_clients) && !intent.stalled && !is_held && !wanted.is_fenced;
         wanted.admits_clients &= !super::last_commits::is_requested(&self.launch.access);
         wanted.syncs_slots = intent.admitted;
         wanted.synchronized_standby_slots.clone_from(&intent.synchronized_standby_slots);
@@ -267,6 +288,10 @@ impl Server {
 
     pub(super) async fn upstream(&self) -> Option<Upstream> {
         self.settings.lock().await.intent.upstream
+    }
+
+    pub(super) async fn keeps_clients(&self) -> bool {
+        self.settings.lock().await.intent.keeps_clients
     }
 
     pub(super) async fn has_streamed(&self) -> bool {
@@ -349,6 +374,7 @@ impl Server {
 
     /// Shuts down in fast mode, or immediately if that takes longer than `limit`.
     pub(super) async fn stop(&self, limit: Duration) {
+        succession::dismiss(self);
         if let Some(postmaster) = self.postmaster() {
             postmaster.signal(Signal::INT);
             let started = Instant::now();
@@ -370,6 +396,7 @@ impl Server {
 
     /// Returns once no process of any server works on the data, including those of an earlier supervisor.
     pub(super) async fn fence(&self) {
+        succession::dismiss(self);
         if let Some(postmaster) = self.postmaster() {
             postmaster.signal(Signal::QUIT);
             while !postmaster.exits_within(QUIT_WITHIN).await {
@@ -380,6 +407,7 @@ impl Server {
         processes::end(&["postgres"], &self.launch.files.data_dir).await;
         self.observe(|seen| {
             seen.admitted = false;
+            seen.keeps_clients = false;
             seen.answers = false;
         });
     }

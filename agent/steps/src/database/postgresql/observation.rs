@@ -31,6 +31,10 @@ pub struct Observation {
     pub overdue: bool,
     /// Whether `pg_hba.conf` admits clients, or would unless a major upgrade held them.
     pub admitted: bool,
+    /// Whether this is a standby with clients, which stay during an election.
+    pub keeps_clients: bool,
+    /// This member's part in a change of the primary.
+    pub succession: Succession,
     /// On a standby, the end of the WAL that it has received and flushed.
     pub received: Option<Lsn>,
     /// On a standby, the end of the WAL that it has replayed.
@@ -53,6 +57,29 @@ pub struct Observation {
     pub checks: BTreeMap<String, Option<String>>,
     /// The state of a major upgrade.
     pub upgrade: Upgrade,
+}
+
+/// A member's part in a change of the primary, as its clients see it.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Succession {
+    /// It is the primary, and stops once its successor is ready.
+    Announced,
+    /// It is to be the primary, and holds new logins until then.
+    Holding,
+    /// It holds them, the Services have had time to follow, and its readers have finished.
+    Ready,
+    /// It has no part.
+    #[default]
+    #[serde(other)]
+    None,
+}
+
+impl Succession {
+    /// Whether a new login waits until the member is the primary.
+    pub fn holds_logins(self) -> bool {
+        matches!(self, Self::Holding | Self::Ready)
+    }
 }
 
 /// An action of the gate that is running.

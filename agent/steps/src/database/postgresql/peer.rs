@@ -2,7 +2,7 @@
 
 use super::Lineage;
 use super::members::{Address, Roster};
-use super::observation::Sender;
+use super::observation::{Sender, Succession};
 use election::command::Source;
 use election::message::Message;
 use election::{Lsn, Term, VoterId, Voters};
@@ -39,6 +39,11 @@ pub struct PeerStatus {
     pub claims: bool,
     /// Whether it is handing the primary role over.
     pub resigns: bool,
+    /// The member that is to prepare for that now.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub successor: Option<VoterId>,
+    /// Its own part in a change of the primary.
+    pub succession: Succession,
     /// Whether its server answers and admits clients.
     pub serves: bool,
     /// Whether it is a standby that is close behind a working primary.
@@ -84,6 +89,8 @@ impl PeerStatus {
             || self.standing != sent.standing
             || self.claims != sent.claims
             || self.resigns != sent.resigns
+            || self.successor != sent.successor
+            || self.succession != sent.succession
             || self.serves != sent.serves
             || self.caught_up != sent.caught_up
             || self.fitness != sent.fitness

@@ -2,7 +2,7 @@
 
 use super::{
     Postgres, adoption, archive, backup, clients, drill, drops, encodings, extensions, failover, operations, outage,
-    restarts, roles, security, settings, slots, subscriptions, unlogged, upgrade, upgrade_faults,
+    restarts, roles, security, settings, slots, subscriptions, switchover, unlogged, upgrade, upgrade_faults,
 };
 use crate::scenario::ScenarioError;
 use crate::scenario::runner::Needs::{Check, Members, Previous, Setup};
@@ -93,6 +93,8 @@ pub const OPERATIONS: &[Story] = &[
     WRITE,
     (Members(3), "logged_table_is_noticed_soon", |s| Box::pin(unlogged::logged_table_is_noticed_soon(s))),
     (Members(3), "switchover_restarts_no_standby", |s| Box::pin(operations::switchover(s))),
+    (Members(3), "switchover_aborts_no_transaction", |s| Box::pin(switchover::aborts_no_transaction(s))),
+    (Members(3), "switchover_ends_a_long_transaction", |s| Box::pin(switchover::ends_a_long_transaction(s))),
     (Members(3), "primary_restarts_last", |s| Box::pin(shared::rolling_restart::<Postgres>(s))),
     (Members(3), "paused_rollout_waits", |s| Box::pin(shared::pause_holds_a_rollout::<Postgres>(s))),
     (Members(3), "coordinator_is_killed", |s| Box::pin(coordinators::kill_idle_coordinator(s))),

@@ -23,6 +23,7 @@ mod security;
 mod settings;
 mod slots;
 mod subscriptions;
+mod switchover;
 mod unlogged;
 mod upgrade;
 mod upgrade_faults;

@@ -47,6 +47,7 @@ pub const SCHEDULES: &[Scenario<Stage, Result<(), ScenarioError>>] = schedules![
     seals::late_commands_are_ignored on 3,
     seals::old_primary_gets_no_standby_back on 3,
     seals::unreplicated_commit_is_never_read on 3,
+    seals::winner_holds_logins_until_its_term_is_open on 3,
     torn::seal_ends_before_a_torn_record on 3,
     torn::term_opens_after_a_torn_segment on 3,
     torn::follower_with_a_torn_segment_skips_no_commit on 3,

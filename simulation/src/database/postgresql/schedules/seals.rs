@@ -1,4 +1,4 @@
-//! A sealed member has replayed all its WAL, acknowledges nothing of an earlier term, and admits no client.
+//! A sealed member has replayed all its WAL, and acknowledges nothing of an earlier term. Only a standby keeps its clients.
 
 use super::Outcome;
 use super::rig::{A, B, C, MARKS, Rig, THREE, throughout, until};
@@ -7,6 +7,7 @@ use crate::scenario::sandbox::{failed, must};
 use election::command::{Order, Role};
 use election::{Stamp, Term, Voters};
 use std::fs;
+use std::pin::pin;
 
 const STARTUP: &str = "backend_type = 'startup'";
 const IN_RECOVERY: &str = "SELECT pg_is_in_recovery()";
@@ -174,8 +175,7 @@ pub(super) async fn unreplicated_commit_is_never_read(rig: &mut Rig) -> Outcome<
     rig[A].must_refuse_clients().await?;
 
     rig.seal(3, &[A, B]).await?;
-    must(reader.run("SELECT 1", PATIENT).await.is_err(), "a client's session on B has outlasted the seal")?;
-    rig[B].must_refuse_clients().await?;
+    must(reader.run(MARKS, PATIENT).await? == [[""]], "a client on B has read the commit")?;
     let unopened = rig.promote(3, A, THREE).await?;
     rig[A].link()?.probe(unopened.voters.stamp);
     throughout(async || {
@@ -195,6 +195,32 @@ pub(super) async fn unreplicated_commit_is_never_read(rig: &mut Rig) -> Outcome<
     rig.check_marks(&lead, THREE, "").await?;
     commit.must_be_unacknowledged()?;
     Ok("the commit was visible on A as a standby and as a primary, and was then erased".to_owned())
+}
+
+/// Two standbys keep their readers while they vote. Only the winner's lose their sessions, and its logins wait for the open term.
+pub(super) async fn winner_holds_logins_until_its_term_is_open(rig: &mut Rig) -> Outcome<String> {
+    rig.found(THREE, THREE).await?;
+    let on_winner = rig[B].client().await?;
+    let on_standby = rig[C].client().await?;
+    rig.kill(A).await?;
+    let positions = rig.seal(3, &[B, C]).await?;
+    on_winner.run("SELECT 1", PATIENT).await?;
+    let (winner, on_winner, on_standby) =
+        if positions[&B] >= positions[&C] { (B, on_winner, on_standby) } else { (C, on_standby, on_winner) };
+    let lead = rig.promote(3, winner, THREE).await?;
+    must(on_winner.run("SELECT 1", PATIENT).await.is_err(), "a client has a session before the term is open")?;
+
+    let mut login = pin!(rig[winner].patient_client());
+    // Each of these queries is a login of the supervisor's role, for which the hold opens.
+    let pass = throughout(async || rig[winner].must_return(IN_RECOVERY, "f").await);
+    tokio::select! {
+        result = &mut login => return Err(failed(format!("a login has ended early, with {:?}", result.err()))),
+        result = pass => result?,
+    }
+    let (client, ()) = tokio::try_join!(login, rig.open(&lead, &[B, C]))?;
+    client.run("CREATE TABLE written ()", PATIENT).await?;
+    on_standby.run("SELECT 1", PATIENT).await?;
+    Ok("a login waited on a promoted server whose term was not open".to_owned())
 }
 
 /// The others open a term while C still replays. Its authentication error would keep libpq from reaching them.

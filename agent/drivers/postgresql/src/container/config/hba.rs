@@ -19,6 +19,8 @@ pub(super) fn own_rules(pilot: &str, requires_tls: bool) -> String {
 pub(crate) const GATE: &str = "pilotmesh_gate";
 /// Precedes the clients' rules. The server asks this name for a password only once it has loaded them.
 pub(crate) const GATE_RULE: &str = "local pilotmesh_gate pilotmesh_gate scram-sha-256\n";
+/// Precedes the clients' rules until a promoted server's term is open. A login for physical replication cannot be held.
+pub(super) const NO_REPLICATION: &str = "local replication all reject\nhost replication all all reject\n";
 /// The name of the file, also in the data directory.
 pub(super) const FILE: &str = "pg_hba.conf";
 

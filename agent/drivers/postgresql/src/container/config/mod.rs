@@ -144,6 +144,9 @@ impl Config {
             started: None,
         };
         config.copy_secrets()?;
+        for file in door_files(&launch.access) {
+            put(&file, b"")?;
+        }
         Ok(config)
     }
 
@@ -248,9 +251,17 @@ impl Config {
         if counts_statements {
             settings.push_str(&Extensions::of(data, users).with_statements().unwrap_or_default());
         }
+        let mut doors = Lines::default();
+        for file in door_files(&self.launch.access) {
+            doors.set_path("include_if_exists", &file);
+        }
+        settings.push_str(&doors.0);
         let requires_tls = self.launch.access.tls.is_some() && self.launch.access.tls_mode.is_required();
         let mut rules = hba::own_rules(&self.copies.pilot, requires_tls).into_bytes();
         self.rules_problem = None;
+        if wanted.admits_clients && wanted.stage == Stage::Promoted {
+            rules.extend(hba::NO_REPLICATION.bytes());
+        }
         let written = wanted.admits_clients.then(|| self.add_client_rules(binaries.major, &mut rules));
         if !wanted.is_fenced {
             let marker = self.launch.access.fence_marker();
@@ -391,6 +402,11 @@ impl Config {
         }
         directories
     }
+}
+
+/// Two empty files that the settings include in this order. The supervisor stops backends there, to close their sessions.
+pub(crate) fn door_files(access: &crate::access::Access) -> [PathBuf; 2] {
+    ["first-door.conf", "second-door.conf"].map(|name| access.private_directory().join(name))
 }
 
 /// Whether `pg_hba.conf` has no rule for clients. The agent may call this.

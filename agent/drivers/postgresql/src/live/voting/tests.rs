@@ -60,7 +60,10 @@ async fn supervise(mut stream: UnixStream, files: &Files) {
             }
             link::Request::Probe(stamp) => link::send(&mut writing, &Report::Probed(stamp)).await.unwrap(),
             link::Request::Peers(_) | link::Request::Retention(_) | link::Request::Upgrade(_) => {}
-            link::Request::SickVolume(_) | link::Request::InTouch(_) | link::Request::ElectionDue => {}
+            link::Request::SickVolume(_)
+            | link::Request::InTouch(_)
+            | link::Request::ElectionDue
+            | link::Request::Clients(_) => {}
         }
     }
 }

@@ -11,6 +11,7 @@ mod output;
 mod recall;
 mod report;
 mod server;
+mod succession;
 #[cfg(test)]
 mod tests;
 mod timer;
@@ -103,6 +104,8 @@ pub struct Voter {
     archived: Option<Lsn>,
     /// When the server last admitted clients.
     served: Option<Timestamp>,
+    /// When it last was a standby that had caught up.
+    served_reads: Option<Timestamp>,
     /// The election's effects and the log lines of the current input.
     effects: Vec<Effect>,
     log: Vec<String>,
@@ -136,6 +139,7 @@ impl Voter {
             archiving: None,
             archived: None,
             served: None,
+            served_reads: None,
             effects: Vec::new(),
             log: Vec::new(),
             sent: Sent::default(),
@@ -158,6 +162,7 @@ impl Voter {
         if self.serves() {
             self.served = Some(self.now);
         }
+        self.note_reads();
         let repeats = self.now >= self.retry_at();
         if repeats {
             self.sent.retried = Some(self.now);

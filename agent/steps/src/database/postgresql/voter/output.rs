@@ -170,6 +170,8 @@ impl Voter {
             standing: self.standing(),
             claims: self.claims(),
             resigns: self.pilot.is_resigning(),
+            successor: self.announced_successor(),
+            succession: self.succession(),
             serves: self.serves(),
             caught_up: self.is_caught_up(),
             fitness: self.fitness(),

@@ -57,6 +57,7 @@ impl Voter {
         self.add_findings(seen, &mut report);
         self.failover_slots.report(&mut report);
         self.report_upgrade(&mut report);
+        self.report_succession(seen, &mut report);
         report.lag = self.lag();
         // A recovery waits for every recorded member, and one that is leaving may have lost its vote already.
         if !self.commits() {
@@ -172,7 +173,7 @@ impl Voter {
         ring
     }
 
-    fn lag(&self) -> Option<Lag> {
+    pub(super) fn lag(&self) -> Option<Lag> {
         if !self.follows() || !self.serves() {
             return None;
         }

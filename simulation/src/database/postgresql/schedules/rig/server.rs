@@ -179,6 +179,11 @@ impl Member {
         until(&format!("a client's session on {self}"), async || target.open().await.map_err(failed)).await
     }
 
+    /// One attempt at a client's session, which waits for as long as the server holds it.
+    pub(crate) async fn patient_client(&self) -> Outcome<Session> {
+        self.as_client()?.log_in().await.map_err(failed)
+    }
+
     /// Checks that the server is up, and that `pg_hba.conf` refuses a client.
     pub(crate) async fn must_refuse_clients(&self) -> Outcome {
         match self.as_client()?.open().await {

@@ -433,3 +433,23 @@ fn election_is_due_while_a_returning_majority_replays() {
     cluster.until(30_000, |cluster| cluster.primary().is_some());
     assert!(!cluster.nodes[2].voter.is_election_due());
 }
+
+#[test]
+fn standby_with_clients_stays_in_the_read_service_for_a_while_without_a_primary() {
+    let cluster = Cluster::of(3);
+    let mut voter = cluster.nodes[roles(&cluster).1[0]].voter.clone();
+    let mut seen = voter.observation().expect("an observation").clone();
+    let course = [
+        (0, Receiver::Streaming, true, false),
+        (1_000, Receiver::Refused, true, true),
+        (2_000, Receiver::Refused, false, false),
+        (5_000, Receiver::Refused, true, true),
+        (5_100, Receiver::Refused, true, false),
+    ];
+    for (millis, receiver, keeps_clients, expected) in course {
+        seen.receiver = receiver;
+        seen.keeps_clients = keeps_clients;
+        let _ = voter.handle(Timestamp::from_millis(cluster.now + millis), Input::Observation(Box::new(seen.clone())));
+        assert_eq!(voter.report().keeps_readers, expected, "after {millis} ms");
+    }
+}
