@@ -13,7 +13,9 @@ use std::net::IpAddr;
 
 impl AdminDriver for Mysql {
     fn report(&self) -> Option<AdminReport> {
-        Some(self.live.shared().report.clone())
+        let shared = self.live.shared();
+        let next_primary = shared.next_primary.as_ref().and_then(super::held_logins::NextPrimary::current);
+        Some(AdminReport { next_primary, ..shared.report.clone() })
     }
 
     fn set_peers(&self, peers: Vec<Peer>) {

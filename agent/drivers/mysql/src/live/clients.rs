@@ -2,7 +2,7 @@
 
 use super::local_account::LOCAL_USER;
 use crate::access::{Access, REPLICATION_USER};
-use crate::sql::{Connection, SqlError, literal};
+use crate::sql::{Connection, Row, SqlError, literal};
 use driver_core::volume::{ORDINARY, Volume};
 use std::io::Write;
 use std::path::Path;
@@ -80,8 +80,16 @@ pub(super) fn was_primary(config: &Path, pid: u32) -> bool {
 /// The Service leads here for a moment longer, and a pool would never close such a connection. So a client that connects later is
 /// disconnected once a write of it is refused.
 pub(super) async fn follow_demotion(access: Access) {
+    follow(access, false).await;
+}
+
+/// The same for a secondary that the write Service has led to, and whose readers stay.
+pub(super) async fn follow_refused_writes(access: Access) {
+    follow(access, true).await;
+}
+
+async fn follow(access: Access, mut has_disconnected: bool) {
     let until = Instant::now() + WATCH_FOR;
-    let mut has_disconnected = false;
     while Instant::now() < until {
         if let Err(error) = watch(&access, &mut has_disconnected, until).await {
             tracing::debug!(%error, "cannot disconnect the former primary's clients");
@@ -122,20 +130,39 @@ pub(crate) async fn disconnect_holders(connection: &mut Connection, database: &s
     disconnect_if(connection, &format!("{IS_CLIENT} AND THREAD_ID IN ({holders})")).await
 }
 
-/// The sessions of pilots and members are kept.
-async fn disconnect_if(connection: &mut Connection, condition: &str) -> Result<(), SqlError> {
+/// A session that belongs to no pilot and no member.
+pub(super) struct Client {
+    pub(super) id: u64,
+    pub(super) user: String,
+    pub(super) host: String,
+    pub(super) database: String,
+}
+
+/// The clients whose row in `performance_schema.threads` meets the condition.
+pub(super) async fn list(connection: &mut Connection, condition: &str) -> Result<Vec<Client>, SqlError> {
     let query = format!(
-        "SELECT PROCESSLIST_ID FROM performance_schema.threads WHERE {condition} \
-         AND PROCESSLIST_USER NOT IN (SUBSTRING_INDEX(CURRENT_USER(), '@', 1), {}, {})",
+        "SELECT PROCESSLIST_ID, PROCESSLIST_USER, PROCESSLIST_HOST, PROCESSLIST_DB FROM performance_schema.threads \
+         WHERE {condition} AND PROCESSLIST_USER NOT IN (SUBSTRING_INDEX(CURRENT_USER(), '@', 1), {}, {})",
         literal(REPLICATION_USER),
         literal(LOCAL_USER)
     );
-    let ids: Vec<u64> = connection.rows(&query).await?.iter().filter_map(|row| row.number(0)).collect();
-    for id in ids {
-        match connection.execute(&format!("KILL CONNECTION {id}")).await {
-            Err(error) if error.code() == Some(NO_SUCH_THREAD) => {}
-            killed => killed?,
-        }
+    let client = |row: &Row| {
+        let [user, host, database] = [1, 2, 3].map(|column| row.text(column).to_owned());
+        Some(Client { id: row.number(0)?, user, host, database })
+    };
+    Ok(connection.rows(&query).await?.iter().filter_map(client).collect())
+}
+
+pub(super) async fn kill(connection: &mut Connection, client: &Client) -> Result<(), SqlError> {
+    match connection.execute(&format!("KILL CONNECTION {}", client.id)).await {
+        Err(error) if error.code() == Some(NO_SUCH_THREAD) => Ok(()),
+        killed => killed,
+    }
+}
+
+pub(super) async fn disconnect_if(connection: &mut Connection, condition: &str) -> Result<(), SqlError> {
+    for client in list(connection, condition).await? {
+        kill(connection, &client).await?;
     }
     Ok(())
 }

@@ -140,6 +140,10 @@ impl HealthDriver for Mysql {
         process.facts().tolerance.clone()
     }
 
+    fn set_transaction_timeout(&self, timeout: std::time::Duration) {
+        *super::lock(&self.live.transaction_timeout) = timeout;
+    }
+
     fn old_data_directory(&self) -> Option<PathBuf> {
         Some(self.files.retired_dir())
     }

@@ -2,9 +2,10 @@
 //!
 //! From the call until the election, MySQL refuses every new transaction, and waits without a limit for running statements.
 
+use super::held_logins::Hold;
 use super::login::IS_FULL;
 use super::read::Server;
-use super::{LiveError, channels, clients, events, strict_mode};
+use super::{LiveError, channels, clients, drain, events, lock, strict_mode};
 use crate::Mysql;
 use crate::access::TOO_MANY_CONNECTIONS;
 use crate::relaxed::NOT_STRICT;
@@ -58,6 +59,7 @@ pub(super) async fn run(mysql: &Mysql, successor: &Successor) -> Result<(), Live
             tracing::warn!(%error, "cannot record which events are enabled");
         }
     }
+    let hold = if is_sick { None } else { move_clients(mysql, &mut local, successor).await };
     let stopped = tokio::select! {
         stopped = channels::stop(&mysql.access.config, &mut local, &channels) => stopped,
         never = unblock_channels(mysql) => match never {},
@@ -66,6 +68,11 @@ pub(super) async fn run(mysql: &Mysql, successor: &Successor) -> Result<(), Live
         Ok(()) => elect(mysql, &mysql.access.socket(), id, &endpoint).await,
         Err(error) => Err(error),
     };
+    if let Some(hold) = hold
+        && let Err(error) = hold.end(result.is_ok()).await
+    {
+        tracing::warn!(%error, "cannot restore `init_connect` on the successor, which does no harm");
+    }
     // The election may have failed, and left it the primary.
     let process = mysql.live.shared().process.clone();
     if let Some(process) = process {
@@ -74,6 +81,17 @@ pub(super) async fn run(mysql: &Mysql, successor: &Successor) -> Result<(), Live
     local.close().await;
     resume_channels(mysql).await;
     result
+}
+
+/// Has new sessions wait on the successor, and closes those of the primary between their transactions.
+async fn move_clients<'a>(mysql: &'a Mysql, local: &mut Connection, successor: &'a Successor) -> Option<Hold<'a>> {
+    let hold = Hold::begin(mysql, successor).await;
+    let hold = hold.inspect_err(|error| tracing::warn!(%error, "cannot hold the logins on the successor")).ok()?;
+    let limit = *lock(&mysql.live.transaction_timeout);
+    if let Err(error) = drain::finish_transactions(local, limit).await {
+        tracing::warn!(%error, "cannot wait for the clients' transactions");
+    }
+    Some(hold)
 }
 
 /// [`run`] from the side of the successor, for a primary whose pilot is down. No Service leads there, so it waits for no statement.

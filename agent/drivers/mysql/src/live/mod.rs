@@ -14,11 +14,13 @@ mod commits;
 mod consensus;
 mod damage;
 mod delay;
+mod drain;
 mod durability;
 pub(crate) mod events;
 pub(crate) mod fence;
 mod figures;
 mod hand_over;
+mod held_logins;
 mod links;
 pub(crate) mod local_account;
 mod locked_users;
@@ -68,6 +70,8 @@ pub(crate) struct Live {
     shared: Mutex<Shared>,
     /// The member that the cluster state records for this pod.
     recorded: Mutex<Option<DatabaseIdentity>>,
+    /// The policy's `restart.transactionTimeout`.
+    transaction_timeout: Mutex<std::time::Duration>,
     /// Wakes the probe.
     changed: Notify,
     /// Held while the status of the events is recorded.
@@ -88,6 +92,7 @@ struct Shared {
     volume: VolumeCondition,
     /// What follows from the volume alone.
     fitness: standing::Fitness,
+    next_primary: Option<held_logins::NextPrimary>,
 }
 
 /// Why a probe or a step has failed.

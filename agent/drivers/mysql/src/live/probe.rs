@@ -186,6 +186,8 @@ impl Watched {
             }
         } else if self.was_primary {
             self.demotion = Some(Task::spawn(clients::follow_demotion(mysql.access.clone())));
+        } else if server.holds_logins && !self.demotion.as_ref().is_some_and(Task::is_running) {
+            self.demotion = Some(Task::spawn(clients::follow_refused_writes(mysql.access.clone())));
         }
         self.was_primary = is_primary;
         let takes_writes = server.is_writable && (seen.is_standalone || seen.is_confirmed_primary());

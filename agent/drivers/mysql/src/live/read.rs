@@ -8,7 +8,7 @@ use steps::database::mysql::view::{Member, Peer, State, View};
 
 const VARIABLES: &str = "SELECT @@server_uuid, CONCAT(@@report_host, ':', @@port), @@version, \
     @@group_replication_group_name, @@offline_mode, @@read_only, @@super_read_only, \
-    CAST(@@timestamp * 1000000 AS SIGNED)";
+    CAST(@@timestamp * 1000000 AS SIGNED), @@GLOBAL.init_connect LIKE '%pilotmesh hand-over%'";
 const MEMBERS: &str = "SELECT MEMBER_ID, CONCAT(MEMBER_HOST, ':', MEMBER_PORT), MEMBER_STATE, MEMBER_ROLE, \
     MEMBER_VERSION FROM performance_schema.replication_group_members ORDER BY MEMBER_ID";
 const STATISTICS: &str = "SELECT VIEW_ID, COUNT_TRANSACTIONS_IN_QUEUE + COUNT_TRANSACTIONS_REMOTE_IN_APPLIER_QUEUE \
@@ -27,6 +27,8 @@ pub(crate) struct Server {
     pub(crate) is_writable: bool,
     /// Whether `super_read_only` is on.
     pub(crate) is_protected: bool,
+    /// Whether a hand-over has made it [hold logins](super::held_logins).
+    pub(super) holds_logins: bool,
     /// Its wall clock.
     pub(super) clock: Option<Clock>,
 }
@@ -56,6 +58,7 @@ impl Server {
             is_open: !variables.flag(4),
             is_writable: !variables.flag(5),
             is_protected: variables.flag(6),
+            holds_logins: variables.flag(8),
             clock: variables.number(7).map(Clock::showing),
         })
     }

@@ -9,6 +9,7 @@ use crate::scenario::sandbox::command::pilot;
 use crate::scenario::sandbox::voters::operations::switch_to;
 use crate::scenario::sandbox::voters::{Inspector, await_condition, await_no_condition, eventually, secondaries};
 use crate::scenario::sandbox::{Stage, StoryError, must, steps};
+use protocol::primary::REROUTED_WITHIN;
 use serde_json::{Value, json};
 
 /// Creates a table in the application's database with one row, and returns the primary and a secondary.
@@ -48,6 +49,24 @@ pub(super) async fn long_statement_is_ended(stage: &mut Stage) -> Result<(), Sto
     must(updated.is_err(), "the endless update has committed")?;
     MySql::await_clean(stage).await?;
     await_rows(&primary(stage)?, "SELECT n FROM shop.updated", json!([[1]])).await
+}
+
+/// A transaction that is running when the Services have moved commits, and the successor has its own `init_connect` again.
+pub(super) async fn transaction_finishes(stage: &mut Stage) -> Result<(), StoryError> {
+    let (first, second) = prepare(stage, "finished").await?;
+    let client = application(stage, &first).await?;
+    let successor = member(stage, &second)?;
+    successor.execute("SET GLOBAL init_connect = 'SET @own = 1'").await?;
+    let commit = async {
+        await_rows(&successor, "SELECT IS_FREE_LOCK('pilotmesh hand-over')", json!([[0]])).await?;
+        client.execute("SET autocommit = 0; UPDATE shop.finished SET n = 2").await?;
+        tokio::time::sleep(REROUTED_WITHIN * 2).await;
+        client.execute("COMMIT").await
+    };
+    let switch = format!("switchover {second}");
+    tokio::try_join!(commit, pilot(stage, &switch))?;
+    await_rows(&successor, "SELECT n, @@init_connect FROM shop.finished", json!([[2, "SET @own = 1"]])).await?;
+    successor.execute("SET GLOBAL init_connect = ''").await
 }
 
 /// The switchover is refused, and the schema change completes.

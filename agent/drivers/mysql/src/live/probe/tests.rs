@@ -16,7 +16,15 @@ fn server(number: u8, state: State) -> Server {
     let mut member = Member::new(id, "orders:3306", state);
     member.is_primary = state == State::Online;
     let peer = Peer::new(id, "orders:3306", View::new(Some(group()), "1:1", vec![member]));
-    Server { peer, version: "8.4.2".to_owned(), is_open: false, is_writable: false, is_protected: true, clock: None }
+    Server {
+        peer,
+        version: "8.4.2".to_owned(),
+        is_open: false,
+        is_writable: false,
+        is_protected: true,
+        holds_logins: false,
+        clock: None,
+    }
 }
 
 fn notes() -> Notes {
