@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep};
 
 const CHECK_EVERY: Duration = Duration::from_millis(2);
 const RUNNING: &str = "performance_schema.events_transactions_current WHERE STATE = 'ACTIVE'";
-/// A session that is seen in more transactions begins each too soon to be closed in between, so nobody waits for it.
+/// A session that is seen in more transactions than this never pauses long enough to be closed. The drain stops waiting for it.
 const MOST_TRANSACTIONS: usize = 2;
 
 /// Returns once no transaction is left that is younger than `limit` and worth waiting for. It names those that remain.

@@ -24,7 +24,7 @@ const LONGEST_HOLD: Duration = Duration::from_secs(30);
 /// The successor's own pilot reports its new role by then.
 const REPORTED_WITHIN: Duration = Duration::from_secs(3);
 
-/// The member that holds logins, and until when the coordinator is told so.
+/// The member that holds logins, and the time until which the admin report names it.
 pub(super) struct NextPrimary(DatabaseIdentity, Instant);
 
 impl NextPrimary {

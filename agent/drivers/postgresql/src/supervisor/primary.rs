@@ -184,7 +184,7 @@ pub(super) async fn resign(server: &Server) {
         return server.stop(SICK_STOP_WITHIN).await;
     }
     let mut session = Session::with_deadline(&server.launch.access, CHECKPOINT_WITHIN);
-    // The poolers stay paused until this session ends with the server.
+    // The poolers stay paused while this connection is open, so it must last until the server stops.
     let mut last = Session::new(&server.launch.access);
     let prepare = async {
         if let Err(error) = checkpoint_until_quick(&mut session).await {

@@ -27,7 +27,10 @@ impl Voter {
 
     /// The successor, once the primary's checkpoint is done. That may take longer than a login can wait.
     pub(super) fn announced_successor(&self) -> Option<VoterId> {
-        self.pilot.successor().filter(|_| self.succession() == Succession::Announced)
+        if self.succession() != Succession::Announced {
+            return None;
+        }
+        self.pilot.successor()
     }
 
     pub(super) fn note_reads(&mut self) {
