@@ -23,10 +23,10 @@ const CHECK_WITHIN: Duration = Duration::from_secs(5);
 /// `wait_timeout` also limits the wait for the group, so abandoned checks do not pile up.
 const SESSION: &str = "SET SESSION group_replication_consistency = 'BEFORE', SESSION wait_timeout = 10";
 const EMPTY_TRANSACTION: [&str; 2] = ["START TRANSACTION READ WRITE", "COMMIT AND NO CHAIN NO RELEASE"];
-/// A lock that is only requested blocks new writes too.
+/// A lock that is only requested blocks new writes too. The pilot's own is that of a switchover.
 const GLOBAL_LOCK: &str = "SELECT t.PROCESSLIST_ID FROM performance_schema.metadata_locks l \
     JOIN performance_schema.threads t ON t.THREAD_ID = l.OWNER_THREAD_ID \
-    WHERE l.OBJECT_TYPE = 'GLOBAL' AND l.LOCK_TYPE = 'SHARED'";
+    WHERE l.OBJECT_TYPE = 'GLOBAL' AND l.LOCK_TYPE = 'SHARED' AND t.PROCESSLIST_USER <> 'pilotmesh_local'";
 /// A new primary holds transactions until every member has finished the election. It lets an empty one pass.
 const HELD: &str = "SELECT PROCESSLIST_ID FROM performance_schema.threads WHERE PROCESSLIST_TIME >= 2 \
     AND PROCESSLIST_COMMAND IN ('Query', 'Execute') AND PROCESSLIST_STATE = 'Executing hook on transaction begin.'";

@@ -88,7 +88,7 @@ async fn move_clients<'a>(mysql: &'a Mysql, local: &mut Connection, successor: &
     let hold = Hold::begin(mysql, successor).await;
     let hold = hold.inspect_err(|error| tracing::warn!(%error, "cannot hold the logins on the successor")).ok()?;
     let limit = *lock(&mysql.live.transaction_timeout);
-    if let Err(error) = drain::finish_transactions(local, limit).await {
+    if let Err(error) = drain::finish_transactions(&mysql.access.config, local, limit).await {
         tracing::warn!(%error, "cannot wait for the clients' transactions");
     }
     Some(hold)

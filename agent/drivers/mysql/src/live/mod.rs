@@ -47,6 +47,7 @@ pub(crate) mod strict_mode;
 mod turn;
 pub(crate) mod users;
 mod waits;
+mod write_gate;
 
 use crate::Mysql;
 use crate::sql::SqlError;

@@ -69,6 +69,7 @@ pub const SESSIONS: &[Story] = &[
     FORM,
     (Members(3), "switchover_ends_a_long_statement", |s| Box::pin(sessions::long_statement_is_ended(s))),
     (Members(3), "switchover_lets_a_transaction_finish", |s| Box::pin(sessions::transaction_finishes(s))),
+    (Members(3), "switchover_spares_a_busy_session", |s| Box::pin(sessions::busy_session_loses_nothing(s))),
     (Members(3), "switchover_spares_a_schema_change", |s| Box::pin(sessions::schema_change_is_spared(s))),
     (Members(3), "switchover_spares_a_large_write", |s| Box::pin(sessions::large_write_is_spared(s))),
     (Members(3), "inbound_channel_follows_a_switchover", |s| Box::pin(sessions::channel_follows(s))),

@@ -69,6 +69,24 @@ pub(super) async fn transaction_finishes(stage: &mut Stage) -> Result<(), StoryE
     successor.execute("SET GLOBAL init_connect = ''").await
 }
 
+/// A session that is never between two transactions is closed before the next one writes, and loses none.
+pub(super) async fn busy_session_loses_nothing(stage: &mut Stage) -> Result<(), StoryError> {
+    let (first, second) = prepare(stage, "busy").await?;
+    let client = application(stage, &first).await?;
+    let write = async {
+        let mut expected = 1;
+        while client.execute("COMMIT; BEGIN; UPDATE shop.busy SET n = n + 1").await.is_ok() {
+            expected += 1;
+            tokio::time::sleep(REROUTED_WITHIN / 5).await;
+        }
+        Ok(expected)
+    };
+    let switch = format!("switchover {second}");
+    let (expected, _) = tokio::try_join!(write, pilot(stage, &switch))?;
+    must(expected > 2, "the session has ended before the switchover")?;
+    await_rows(&member(stage, &second)?, "SELECT n FROM shop.busy", json!([[expected]])).await
+}
+
 /// The switchover is refused, and the schema change completes.
 pub(super) async fn schema_change_is_spared(stage: &mut Stage) -> Result<(), StoryError> {
     let (first, second) = prepare(stage, "altered").await?;
