@@ -188,7 +188,12 @@ pilotmesh.io/egress: limited
 
 {{/* The grace period in seconds. */}}
 {{- define "pilotmesh.grace" -}}
-{{- $text := .Values.grace | default (printf "%vs" (include "pilotmesh.profile" . | fromYaml).grace) -}}
+{{- include "pilotmesh.graceSeconds" (.Values.grace | default (printf "%vs" (include "pilotmesh.profile" . | fromYaml).grace)) -}}
+{{- end -}}
+
+{{/* The seconds of a grace period such as `5m`. */}}
+{{- define "pilotmesh.graceSeconds" -}}
+{{- $text := . -}}
 {{- $part := dict "h" 3600 "m" 60 "s" 1 -}}
 {{- $seconds := 0 -}}
 {{- range $unit, $factor := $part -}}

@@ -4,7 +4,9 @@
 {{- $name := include "pilotmesh.name" $ -}}
 {{- $selector := dict "pilotmesh.io/pooler-of" $name | toJson -}}
 {{- $member := (include "pilotmesh.podTemplate" $ | fromYaml).spec -}}
-{{- $tls := (include "pilotmesh.access" $ | fromJson).clientTls -}}
+{{- $access := include "pilotmesh.access" $ | fromJson -}}
+{{- $tls := $access.clientTls -}}
+{{- $grace := include "pilotmesh.graceSeconds" (.grace | default "60s") -}}
 {{- $metadata := dict "name" (print $name "-pooler") "namespace" $.Release.Namespace "labels" (include "pilotmesh.labels" $ | fromYaml) | toJson -}}
 apiVersion: apps/v1
 kind: Deployment
@@ -21,6 +23,7 @@ spec:
       {{- range $field, $value := pick $member "securityContext" "imagePullSecrets" "priorityClassName" "nodeSelector" "tolerations" }}
       {{ $field }}: {{ toJson $value }}
       {{- end }}
+      terminationGracePeriodSeconds: {{ $grace }}
       topologySpreadConstraints:
         - { maxSkew: 1, topologyKey: kubernetes.io/hostname, whenUnsatisfiable: ScheduleAnyway, labelSelector: { matchLabels: {{ $selector }} } }
       initContainers:
@@ -51,6 +54,8 @@ spec:
           # A copy of these objects in another namespace must not reach the original.
           env:
             - { name: POD_NAMESPACE, valueFrom: { fieldRef: { fieldPath: metadata.namespace } } }
+            - { name: POOLER_REPLICAS, value: "{{ index $access.services 1 }}.$(POD_NAMESPACE).svc" }
+            - { name: POOLER_GRACE, value: "{{ $grace }}s" }
           readinessProbe: { tcpSocket: { port: {{ $db.clientPort.number }} }, periodSeconds: 2 }
           resources:
             {{- hasKey . "resources" | ternary (include "pilotmesh.resources" .resources) (include "pilotmesh.pilotResources" $) | nindent 12 }}
@@ -78,6 +83,7 @@ spec:
   selector: {{ $selector }}
   ports:
     - { name: {{ $db.clientPort.name }}, port: {{ $db.clientPort.number }} }
+    - { name: read, port: 5433 }
 {{- if .disruptionBudget }}
 ---
 apiVersion: policy/v1
@@ -97,6 +103,7 @@ metadata: {{ $metadata }}
 spec:
   podSelector: { matchLabels: {{ $selector }} }
   ingress:
-    - {{ index (include (print $.Template.BasePath "/network.yaml") $ | fromYaml).spec.ingress 1 | toJson }}
+    {{- $clients := index (include (print $.Template.BasePath "/network.yaml") $ | fromYaml).spec.ingress 1 }}
+    - {{ set $clients "ports" (append $clients.ports (dict "port" 5433 "protocol" "TCP")) | toJson }}
 {{- end }}
 {{- end }}

@@ -73,6 +73,9 @@ pub(crate) fn pooler_name(cluster: &str) -> String {
     format!("{cluster}-pooler")
 }
 
+/// The port of its Service that leads to the replicas.
+pub const POOLER_READ_PORT: u16 = 5433;
+
 /// The entry of that Secret with the [`PoolerLogins`], as JSON.
 pub const POOLER_LOGINS: &str = "logins.json";
 

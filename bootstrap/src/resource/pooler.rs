@@ -2,6 +2,7 @@
 
 use super::Resources;
 use super::reader::{Found, Reader};
+use super::spec::Seconds;
 use crate::constraint::IMAGE;
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -16,7 +17,7 @@ pub(super) enum PoolMode {
     Session,
 }
 
-/// A pool of connections to the primary.
+/// A pool of connections to the primary, and one to the replicas.
 #[derive(Debug, Clone, PartialEq, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Pooler {
@@ -36,6 +37,8 @@ pub(crate) struct Pooler {
     pub(super) max_clients: Option<u32>,
     /// Adds a disruption budget, so that drains evict one pod at a time. Default: `false`.
     pub(super) disruption_budget: Option<bool>,
+    /// How long a terminating pod may go on serving its clients, from `60s` to `24h`. Default: `60s`.
+    pub(super) grace: Option<Seconds>,
     /// Each pod's resources. Default: those of the pilot.
     pub(super) resources: Option<Resources>,
 }
@@ -46,5 +49,6 @@ pub(crate) fn validate(reader: &mut Reader, spec: &Found<'_>) {
     if spec.get("users").is_none_or(|users| users.items().is_empty()) {
         reader.beyond(&found, "come with `users`, because it admits only those", "declare one");
     }
+    super::validate::grace(reader, &found);
     super::validate::resources(reader, &found);
 }

@@ -3,9 +3,9 @@
 use super::Cluster;
 use super::pooler::{PoolMode, Pooler};
 use super::render::resources;
-use crate::access::{AccessSpec, pooler_name};
+use crate::access::{AccessSpec, POOLER_READ_PORT, pooler_name};
 use crate::manifest::tree::{Map, Value, list, map};
-use crate::network::CLIENT_OF;
+use crate::network::{CLIENT_OF, tcp};
 use crate::pod::{self, PilotParts};
 use crate::setup::Setup;
 
@@ -20,7 +20,7 @@ impl Pooler {
         parts: &PilotParts,
         access: &AccessSpec,
         set: &Map,
-        clients: Map,
+        mut clients: Map,
     ) -> Vec<Map> {
         let setup = Setup::of(cluster.profile, set);
         let name = pooler_name(&parts.set);
@@ -38,6 +38,7 @@ impl Pooler {
         let pod = setup.placed(map! {
             "automountServiceAccountToken": false,
             "enableServiceLinks": false,
+            "terminationGracePeriodSeconds": self.grace(),
             "topologySpreadConstraints": list![spread],
             "initContainers": list![parts.install()],
             "containers": list![self.container(cluster, parts, access)],
@@ -47,17 +48,16 @@ impl Pooler {
             map! { "metadata": map! { "labels": selector.clone().with(CLIENT_OF, Some(&parts.set)) }, "spec": pod };
         let replicas = if cluster.spec.features.stopped == Some(true) { 0 } else { self.replicas.unwrap_or(2) };
         let port = cluster.profile.client_port;
+        let ports =
+            list![map! { "name": port.name, "port": port.number }, map! { "name": "read", "port": POOLER_READ_PORT }];
+        clients.set("ports", list![tcp(port.number), tcp(POOLER_READ_PORT)]);
         [
             (
                 "apps/v1",
                 "Deployment",
                 map! { "replicas": replicas, "selector": matching.clone(), "template": template },
             ),
-            (
-                "v1",
-                "Service",
-                map! { "selector": selector, "ports": list![map! { "name": port.name, "port": port.number }] },
-            ),
+            ("v1", "Service", map! { "selector": selector, "ports": ports }),
             (
                 "policy/v1",
                 "PodDisruptionBudget",
@@ -71,7 +71,12 @@ impl Pooler {
         .collect()
     }
 
+    fn grace(&self) -> u64 {
+        self.grace.map_or(60, |grace| grace.0)
+    }
+
     fn container(&self, cluster: &Cluster, parts: &PilotParts, access: &AccessSpec) -> Map {
+        let read_service = access.services.get(1).unwrap_or(&parts.service);
         let mut args = vec![
             cluster.profile.name.to_owned(),
             "pooler".to_owned(),
@@ -93,12 +98,18 @@ impl Pooler {
             mounts.push(pod::reads(pod::CLIENT_TLS, pod::CLIENT_TLS_AT));
         }
         let port = Value::from(cluster.profile.client_port.number);
+        // After a rollback, the previous release ignores these, whereas it would refuse an argument.
+        let variables = list![
+            pod::downward("POD_NAMESPACE", "metadata.namespace"),
+            map! { "name": "POOLER_REPLICAS", "value": format!("{read_service}.$(POD_NAMESPACE).svc") },
+            map! { "name": "POOLER_GRACE", "value": format!("{}s", self.grace()) },
+        ];
         let container = map! {
             "name": "pooler",
             "image": &self.image,
             "command": parts.launch_command(),
             "args": args,
-            "env": list![pod::downward("POD_NAMESPACE", "metadata.namespace")],
+            "env": variables,
             "readinessProbe": map! { "tcpSocket": map! { "port": port }, "periodSeconds": 2 },
             "resources": self.resources.as_ref().map_or_else(|| parts.resources.clone(), resources),
             "securityContext": parts.security(),

@@ -24,10 +24,7 @@ pub(super) fn shared(reader: &mut Reader, spec: &Found<'_>) {
     if let Some(found) = spec.get("imagePullPolicy") {
         reader.one_of(&found, &["Always", "IfNotPresent", "Never"]);
     }
-    if let Some(found) = spec.get("grace") {
-        let is_valid = |text: &str| Seconds::parse(text).is_some_and(|grace| (60..=86_400).contains(&grace.0));
-        reader.require(&found, is_valid, "be a duration in whole seconds from 60s to 24h", "for example, 300s");
-    }
+    grace(reader, spec);
     if let Some(pod) = spec.get("pod") {
         placement(reader, &pod);
     }
@@ -179,4 +176,12 @@ pub(crate) fn placement(reader: &mut Reader, owner: &Found<'_>) {
 /// Whether the field `nodeSelector` of `pod`, or of a pool, names a zone.
 pub(crate) fn selects_zone(owner: &Found<'_>) -> bool {
     owner.get("nodeSelector").is_some_and(|labels| labels.get(ZONE).is_some())
+}
+
+/// The field `grace` of a spec, or of its pooler.
+pub(super) fn grace(reader: &mut Reader, parent: &Found<'_>) {
+    if let Some(found) = parent.get("grace") {
+        let is_valid = |text: &str| Seconds::parse(text).is_some_and(|grace| (60..=86_400).contains(&grace.0));
+        reader.require(&found, is_valid, "be a duration in whole seconds from 60s to 24h", "for example, 300s");
+    }
 }

@@ -141,7 +141,7 @@ fn users(database: &Database) -> String {
 
 fn pooler(database: &Database) -> String {
     if database.profile.name == postgresql::PROFILE.name {
-        "[PgBouncer](../databases/postgresql/configure.md#connection-pooler), for the primary".to_owned()
+        "[PgBouncer](../databases/postgresql/configure.md#connection-pooler)".to_owned()
     } else {
         yes_or_no(false)
     }

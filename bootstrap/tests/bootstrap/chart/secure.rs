@@ -114,20 +114,27 @@ fn pooler_changes_no_member_and_admits_the_same_clients() {
     let objects = accepted(&POSTGRESQL, &format!("{fields}\npooler: {{image: bouncer, poolSize: 7}}"));
     assert_eq!(objects.last().unwrap()["spec"]["template"], pod_template(&POSTGRESQL, fields));
     let rules = |name: &str| &find(&objects, "NetworkPolicy", name)["spec"]["ingress"];
-    assert_eq!(rules("orders-pooler"), &json!([rules("orders")[1]]));
+    let ports = [5432, 5433].map(|port| json!({ "port": port, "protocol": "TCP" }));
+    assert_eq!(rules("orders-pooler"), &json!([{ "from": rules("orders")[1]["from"], "ports": ports }]));
     assert!(!find(&objects, "Deployment", "orders-pooler").to_string().contains("-login\""));
     refused(&POSTGRESQL, "pooler: {image: bouncer}", "come with `users`");
 }
 
 #[test]
 fn pooler_stays_in_its_namespace_and_loses_one_pod_at_a_time() {
-    let objects =
-        accepted(&POSTGRESQL, "secure: true\npooler: {image: bouncer, mode: session, disruptionBudget: true}");
+    let objects = accepted(
+        &POSTGRESQL,
+        "secure: true\npooler: {image: bouncer, mode: session, disruptionBudget: true, grace: 1h5m}",
+    );
     let deployment = &find(&objects, "Deployment", "orders-pooler")["spec"];
     let container = &deployment["template"]["spec"]["containers"][0];
     let args = container["args"].as_array().unwrap();
     assert!(args.contains(&json!("--members=orders-members.$(POD_NAMESPACE).svc")), "{args:?}");
     assert!(args.contains(&json!("--mode=session")), "{args:?}");
+    assert_eq!(container["env"][1]["value"], "orders-read.$(POD_NAMESPACE).svc");
+    assert_eq!(container["env"][2]["value"], "3900s");
+    assert_eq!(deployment["template"]["spec"]["terminationGracePeriodSeconds"], 3900);
+    refused(&POSTGRESQL, "secure: true\npooler: {image: bouncer, grace: 5s}", "from 60s to 24h");
     assert_eq!(container["env"][0]["name"], "POD_NAMESPACE");
     let budget = &find(&objects, "PodDisruptionBudget", "orders-pooler")["spec"];
     assert_eq!(budget["selector"], deployment["selector"]);

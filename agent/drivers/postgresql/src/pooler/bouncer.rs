@@ -3,29 +3,92 @@
 use super::{Mode, Pooler};
 use crate::access::PRIVATE;
 use crate::container::{TaskError, failed};
-use crate::sql::SqlError;
-use bootstrap::access::PoolerLogins;
+use crate::sql::{SqlError, within};
+use bootstrap::access::{POOLER_READ_PORT, PoolerLogins};
 use bootstrap::database::postgresql::PORT;
 use bootstrap::pod::RUN_AT;
 use driver_core::volume::Volume;
 use rustix::process::{Pid, Signal, kill_process};
 use std::collections::BTreeSet;
-use std::net::SocketAddr;
 use std::path::Path;
 use std::time::Duration;
 use tokio::process::{Child, Command};
-use tokio_postgres::NoTls;
+use tokio_postgres::{NoTls, SimpleQueryMessage, SimpleQueryRow};
 
 const PROGRAM: &str = "pgbouncer";
-const SETTINGS: &str = "pgbouncer.ini";
-const USERS: &str = "users.txt";
 /// The last known primary may have returned as a standby, which would refuse writes with an error that no client retries.
 const ONLY_ON_PRIMARY: &str = "SELECT pg_terminate_backend(pg_backend_pid()) WHERE pg_is_in_recovery()";
 const ANSWER_WITHIN: Duration = Duration::from_secs(15);
+const COMMAND_WITHIN: Duration = Duration::from_secs(5);
+const LOGINS_WITHIN: Duration = Duration::from_secs(1);
+const LOGINS_POLL_EVERY: Duration = Duration::from_millis(10);
 
-/// It starts with its first configuration, so its port opens only when it has a primary.
+/// One of a pod's two processes. They are separate, so that reads go on while writes are paused.
+#[derive(Debug, Clone, Copy, Default, PartialEq)]
+pub(super) enum Side {
+    #[default]
+    Writes,
+    Reads,
+}
+
+impl Side {
+    fn port(self) -> u16 {
+        match self {
+            Self::Writes => PORT,
+            Self::Reads => POOLER_READ_PORT,
+        }
+    }
+
+    /// The files of its settings and of its users.
+    fn files(self) -> [&'static str; 2] {
+        match self {
+            Self::Writes => ["pgbouncer.ini", "users.txt"],
+            Self::Reads => ["reads.ini", "read-users.txt"],
+        }
+    }
+
+    pub(super) async fn has_clients(self) -> bool {
+        // One is the console's own.
+        within(COMMAND_WITHIN, self.console("SHOW CLIENTS")).await.is_ok_and(|rows| rows.len() > 1)
+    }
+
+    pub(super) async fn has_servers(self) -> bool {
+        within(COMMAND_WITHIN, self.console("SHOW SERVERS")).await.is_ok_and(|rows| !rows.is_empty())
+    }
+
+    /// Afterwards, none of its present connections to a server gets another transaction.
+    pub(super) async fn reconnect(self) -> Result<(), SqlError> {
+        self.await_logins().await;
+        within(COMMAND_WITHIN, self.console("RECONNECT")).await.map(drop)
+    }
+
+    /// `RECONNECT` and `PAUSE` end a login that is under way. PgBouncer takes that for an outage, and refuses clients for a second.
+    async fn await_logins(self) {
+        let is_logging_in = |pool: &SimpleQueryRow| pool.try_get("sv_login").is_ok_and(|count| count != Some("0"));
+        let finished = async {
+            while self.console("SHOW POOLS").await.is_ok_and(|pools| pools.iter().any(is_logging_in)) {
+                tokio::time::sleep(LOGINS_POLL_EVERY).await;
+            }
+        };
+        let _ = tokio::time::timeout(LOGINS_WITHIN, finished).await;
+    }
+
+    /// Runs a command of the admin console, which admits the process's own user on its socket.
+    async fn console(self, command: &str) -> Result<Vec<SimpleQueryRow>, SqlError> {
+        let mut config = tokio_postgres::Config::new();
+        config.host_path(RUN_AT).port(self.port()).user(PROGRAM).dbname(PROGRAM);
+        let (client, transport) = config.connect(NoTls).await?;
+        tokio::spawn(transport);
+        let messages = client.simple_query(command).await?;
+        let row = |message| if let SimpleQueryMessage::Row(row) = message { Some(row) } else { None };
+        Ok(messages.into_iter().filter_map(row).collect())
+    }
+}
+
+/// It starts with its first configuration, so the port for writes opens only when it has a primary.
 #[derive(Default)]
 pub(super) struct Bouncer {
+    side: Side,
     child: Option<Child>,
     /// The contents of its files and certificates, as it has loaded them.
     loaded: Vec<String>,
@@ -49,20 +112,25 @@ impl Bouncer {
         Ok(Self { has_prepared_statements, ..Self::default() })
     }
 
-    /// Starts it, or has it reload what has changed.
+    pub(super) fn for_reads(&self) -> Self {
+        Self { side: Side::Reads, has_prepared_statements: self.has_prepared_statements, ..Self::default() }
+    }
+
+    /// Starts it, or has it reload what has changed. It connects to `host`.
     pub(super) async fn configure(
         &mut self,
         pooler: &Pooler,
-        primary: SocketAddr,
+        host: &str,
         logins: &PoolerLogins,
     ) -> Result<(), TaskError> {
         if let Some(Ok(Some(status))) = self.child.as_mut().map(Child::try_wait) {
             return Err(TaskError::Refused(format!("{PROGRAM} has ended with {status}")));
         }
-        if self.child.is_some() && tokio::time::timeout(ANSWER_WITHIN, console("SHOW VERSION")).await.is_err() {
+        if self.child.is_some() && tokio::time::timeout(ANSWER_WITHIN, self.side.console("SHOW VERSION")).await.is_err()
+        {
             return Err(TaskError::Refused(format!("{PROGRAM} has not answered for {} s", ANSWER_WITHIN.as_secs())));
         }
-        let mut settings = settings(pooler, primary, logins);
+        let mut settings = settings(pooler, self.side, host, logins);
         if self.has_prepared_statements {
             // This is the default only from 1.24.
             settings.push_str("max_prepared_statements = 200\n");
@@ -75,15 +143,16 @@ impl Bouncer {
             return Ok(());
         }
         let directory = Path::new(RUN_AT);
-        for (name, text) in [SETTINGS, USERS].into_iter().zip(&contents) {
+        let files = self.side.files();
+        for (name, text) in files.into_iter().zip(&contents) {
             Volume::new(directory)
                 .replace(&directory.join(name), text.as_bytes(), PRIVATE)
                 .map_err(failed("write to", directory))?;
         }
         if self.child.is_some() {
-            crate::sql::within(Duration::from_secs(5), console("RELOAD")).await?;
+            within(COMMAND_WITHIN, self.side.console("RELOAD")).await?;
         } else {
-            let spawned = Command::new(PROGRAM).arg(directory.join(SETTINGS)).kill_on_drop(true).spawn();
+            let spawned = Command::new(PROGRAM).arg(directory.join(files[0])).kill_on_drop(true).spawn();
             self.child = Some(spawned.map_err(failed("run", Path::new(PROGRAM)))?);
         }
         self.loaded = contents;
@@ -92,8 +161,11 @@ impl Bouncer {
 
     /// Holds new transactions back, and returns when the open ones have ended.
     pub(super) async fn pause(&mut self) -> Result<(), SqlError> {
+        if !self.is_paused {
+            self.side.await_logins().await;
+        }
         self.is_paused = true;
-        console("PAUSE").await
+        self.side.console("PAUSE").await.map(drop)
     }
 
     pub(super) fn resume(&mut self) {
@@ -124,15 +196,7 @@ fn version(line: &str) -> Option<(u32, u32)> {
     Some((numbers.next()?.parse().ok()?, numbers.next()?.parse().ok()?))
 }
 
-/// Runs a command of the admin console, which admits the process's own user on its socket.
-async fn console(command: &str) -> Result<(), SqlError> {
-    let mut config = tokio_postgres::Config::new();
-    let (client, transport) = config.host_path(RUN_AT).port(PORT).user(PROGRAM).dbname(PROGRAM).connect(NoTls).await?;
-    tokio::spawn(transport);
-    Ok(client.batch_execute(command).await?)
-}
-
-fn settings(pooler: &Pooler, primary: SocketAddr, logins: &PoolerLogins) -> String {
+fn settings(pooler: &Pooler, side: Side, host: &str, logins: &PoolerLogins) -> String {
     let Pooler { pool_size, max_clients, .. } = pooler;
     let databases: BTreeSet<&String> = logins.values().map(|login| &login.database).collect();
     // One user's slow queries must not take all connections from the others.
@@ -141,15 +205,22 @@ fn settings(pooler: &Pooler, primary: SocketAddr, logins: &PoolerLogins) -> Stri
         Mode::Transaction => "transaction",
         Mode::Session => "session",
     };
+    let (connection, verification) = match side {
+        // The pooler's own session has verified the name of the server at this address.
+        Side::Writes => (format!("connect_query='{ONLY_ON_PRIMARY}'"), "verify-ca"),
+        Side::Reads => (String::new(), "verify-full"),
+    };
+    let port = side.port();
+    let [_, users] = side.files();
     let mut text = format!(
         "[databases]\n\
-         * = host={} port={PORT} connect_query='{ONLY_ON_PRIMARY}'\n\
+         * = host={host} port={PORT} {connection}\n\
          [pgbouncer]\n\
          listen_addr = *\n\
-         listen_port = {PORT}\n\
+         listen_port = {port}\n\
          unix_socket_dir = {RUN_AT}\n\
          auth_type = scram-sha-256\n\
-         auth_file = {RUN_AT}/{USERS}\n\
+         auth_file = {RUN_AT}/{users}\n\
          pool_mode = {mode}\n\
          default_pool_size = {per_user}\n\
          max_db_connections = {pool_size}\n\
@@ -161,17 +232,19 @@ fn settings(pooler: &Pooler, primary: SocketAddr, logins: &PoolerLogins) -> Stri
          tcp_keepidle = 5\n\
          tcp_keepintvl = 3\n\
          log_connections = 0\n\
-         log_disconnections = 0\n",
-        primary.ip()
+         log_disconnections = 0\n"
     );
+    if side == Side::Reads {
+        // An open connection does not follow the Service, which gains new replicas and drops those that lag.
+        text.push_str("server_lifetime = 60\n");
+    }
     if let Some(secret) = pooler.tls.as_deref().map(Path::display) {
-        // The pooler's own session has verified the name of the server at this address.
         text.push_str(&format!(
             "client_tls_sslmode = {}\n\
              client_tls_cert_file = {secret}/tls.crt\n\
              client_tls_key_file = {secret}/tls.key\n\
              client_tls_ca_file = {secret}/ca.crt\n\
-             server_tls_sslmode = verify-ca\n\
+             server_tls_sslmode = {verification}\n\
              server_tls_ca_file = {secret}/ca.crt\n",
             if pooler.require_tls { "require" } else { "allow" }
         ));

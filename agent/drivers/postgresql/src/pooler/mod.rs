@@ -1,9 +1,10 @@
-//! `pilot postgresql pooler` runs PgBouncer in a pod of its own, and keeps it pointed at the primary.
+//! `pilot postgresql pooler` runs PgBouncer in a pod of its own, and keeps it pointed at the primary. A second one serves [`reads`].
 //!
 //! It holds one session on the primary. The two sides of a hand-over signal through `application_name`, so the pooler needs no
 //! port, token or privilege of its own. See [`request_pause`].
 
 mod bouncer;
+mod reads;
 
 use crate::access::{DATABASE, SUPERVISOR};
 use crate::container::{TaskError, failed};
@@ -11,7 +12,7 @@ use crate::dialect;
 use crate::sql::{Connection, Endpoint, Login, SqlError, within};
 use bootstrap::access::{POOLER_LOGINS, PoolerLogins};
 use bootstrap::database::postgresql::PORT;
-use bouncer::Bouncer;
+use bouncer::{Bouncer, Side};
 use futures_util::{StreamExt, stream::FuturesUnordered};
 use std::convert::Infallible;
 use std::net::SocketAddr;
@@ -33,12 +34,20 @@ const CONFIGURE_EVERY: Duration = Duration::from_secs(2);
 const SEARCH_WITHIN: Duration = Duration::from_secs(2);
 /// The Service needs a moment to stop sending clients to a terminating pod.
 const LINGER: Duration = Duration::from_secs(5);
+/// The end of the grace period, in which the remaining clients' transactions finish.
+const LAST_TRANSACTIONS_WITHIN: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Clone, clap::Args)]
 pub(crate) struct Pooler {
     /// The DNS name of the members' headless Service.
     #[arg(long)]
     members: String,
+    /// The DNS name of the read Service. Without it, the pooler serves no reads.
+    #[arg(long, env = "POOLER_REPLICAS")]
+    replicas: Option<String>,
+    /// The pod's termination grace period.
+    #[arg(long, env = "POOLER_GRACE", default_value = "30s", value_parser = humantime::parse_duration)]
+    grace: Duration,
     /// The mounted Secret with the declared users.
     #[arg(long)]
     logins: PathBuf,
@@ -62,9 +71,27 @@ enum Mode {
     Session,
 }
 
-/// A statement for the primary's supervisor. The poolers pause, and stay paused while its session is open.
+/// A statement for a supervisor. The poolers stop using its server, for as long as that session is open.
 pub(crate) fn request_pause() -> String {
     format!("SET application_name = '{HANDING_OVER}'")
+}
+
+async fn is_pause_requested(session: &Connection) -> Result<bool, SqlError> {
+    let query =
+        format!("SELECT FROM pg_stat_activity WHERE usename = '{SUPERVISOR}' AND application_name = '{HANDING_OVER}'");
+    Ok(!session.rows(&query).await?.is_empty())
+}
+
+async fn announce(session: &Connection, state: &str) -> Result<(), SqlError> {
+    session.execute(&format!("SET application_name = '{state}'")).await
+}
+
+/// A client of PgBouncer cannot be moved, and fails once if its connection is closed. So the pod serves them while it may.
+async fn await_last_client() {
+    sleep(LINGER).await;
+    while Side::Writes.has_clients().await || Side::Reads.has_clients().await {
+        sleep(POLL_EVERY).await;
+    }
 }
 
 impl Pooler {
@@ -72,16 +99,18 @@ impl Pooler {
     pub(crate) async fn run(&self) -> Result<(), TaskError> {
         let mut termination =
             signal(SignalKind::terminate()).map_err(failed("handle signals in", Path::new("pilot")))?;
-        let mut bouncer = Bouncer::new(self.mode).await?;
+        let mut writes = Bouncer::new(self.mode).await?;
+        let mut reads = writes.for_reads();
         let terminated = async {
             termination.recv().await;
-            sleep(LINGER).await;
+            let _ = timeout(self.grace.saturating_sub(LAST_TRANSACTIONS_WITHIN), await_last_client()).await;
         };
         tokio::select! {
-            Err(error) = self.follow(&mut bouncer) => return Err(error),
+            Err(error) = self.follow(&mut writes) => return Err(error),
+            Err(error) = self.serve_reads(&mut reads) => return Err(error),
             () = terminated => {}
         }
-        bouncer.stop().await;
+        tokio::join!(writes.stop(), reads.stop());
         Ok(())
     }
 
@@ -118,24 +147,21 @@ impl Pooler {
         address: SocketAddr,
         session: &Connection,
     ) -> Result<Infallible, TaskError> {
-        let is_requested = format!(
-            "SELECT FROM pg_stat_activity WHERE usename = '{SUPERVISOR}' AND application_name = '{HANDING_OVER}'"
-        );
         let mut announced = "";
         let mut configured: Option<Instant> = None;
         loop {
             if configured.is_none_or(|at| at.elapsed() >= CONFIGURE_EVERY) {
-                bouncer.configure(self, address, &self.read_logins()).await?;
+                bouncer.configure(self, &address.ip().to_string(), &self.read_logins()).await?;
                 configured = Some(Instant::now());
             }
-            let state = if session.rows(&is_requested).await?.is_empty() { ACTIVE } else { PAUSED };
+            let state = if is_pause_requested(session).await? { PAUSED } else { ACTIVE };
             if state != announced {
                 if state == PAUSED {
                     // In session mode, a pause waits until all clients have disconnected.
                     let patience = if self.mode == Mode::Session { POLL_EVERY } else { PAUSE_WITHIN };
                     drop(timeout(patience, bouncer.pause()).await);
                 }
-                session.execute(&format!("SET application_name = '{state}'")).await?;
+                announce(session, state).await?;
                 // Only a server that still answers has given up its hand-over.
                 if state == ACTIVE {
                     bouncer.resume();
@@ -151,9 +177,13 @@ impl Pooler {
         serde_json::from_slice(&json).unwrap_or_default()
     }
 
-    async fn find_primary(&self) -> Result<(SocketAddr, Connection), SqlError> {
+    async fn member_addresses(&self) -> Result<Vec<SocketAddr>, SqlError> {
         let members = tokio::net::lookup_host((self.members.as_str(), PORT)).await;
-        let members = members.map_err(|error| SqlError::Unreachable(error.to_string()))?;
+        members.map(Iterator::collect).map_err(|error| SqlError::Unreachable(error.to_string()))
+    }
+
+    async fn find_primary(&self) -> Result<(SocketAddr, Connection), SqlError> {
+        let members = self.member_addresses().await?.into_iter();
         let logins = &self.read_logins();
         let probe = |address| async move {
             let session = self.log_in(address, logins).await?;

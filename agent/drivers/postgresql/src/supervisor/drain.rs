@@ -6,7 +6,7 @@ use super::server::Server;
 use super::session::Session;
 use crate::container::config::door_files;
 use crate::container::{TaskError, refused};
-use crate::pooler::{ACTIVE, PAUSED};
+use crate::pooler::{ACTIVE, PAUSED, request_pause};
 use crate::sql::Row;
 use std::time::{Duration, Instant};
 use tokio::sync::watch;
@@ -72,6 +72,8 @@ impl Client {
 }
 
 /// Closes each session as soon as it is between transactions. It names the transactions that remain, and the caller ends them.
+///
+/// The poolers keep away while `session` stays open.
 pub(super) async fn finish_transactions(server: &Server, session: &mut Session<'_>, limit: Duration, then: Then) {
     let began = Instant::now();
     match drain(server, session, limit, then).await {
@@ -84,6 +86,7 @@ async fn drain(server: &Server, session: &mut Session<'_>, limit: Duration, then
     let access = &server.launch.access;
     let query = Client::query(&access.pilot()?.username, limit);
     let postmaster = server.running()?;
+    session.rows(&request_pause()).await?;
     let (backends, listed) = watch::channel(Vec::new());
     let _keeper = closing_sessions::begin(door_files(access), listed).map_err(refused)?;
     let began = Instant::now();

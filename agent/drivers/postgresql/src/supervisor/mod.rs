@@ -382,9 +382,10 @@ impl Supervisor {
                 persist(&self.server, memory).await?;
             }
         }
+        // The poolers keep away until this session ends with the server.
+        let mut session = Session::with_deadline(&self.server.launch.access, DRAIN_ANSWERS_WITHIN);
         if self.may_drain() {
             succession::dismiss(&self.server);
-            let mut session = Session::with_deadline(&self.server.launch.access, DRAIN_ANSWERS_WITHIN);
             let limit = *self.server.transaction_timeout.borrow();
             drain::finish_transactions(&self.server, &mut session, limit, drain::Then::Stop).await;
         }

@@ -196,9 +196,6 @@ pub(super) async fn resign(server: &Server) {
         {
             tracing::warn!(%error, "cannot take the last checkpoint before the shutdown");
         }
-        if let Err(error) = last.rows(&crate::pooler::request_pause()).await {
-            tracing::warn!(%error, "cannot pause the poolers");
-        }
         // Without its pilot, the pod is in no Service, and new connections fail until another member is the primary.
         let is_unready = server.closed().heard.elapsed() > resignation::SILENT_AFTER;
         let limit = if is_unready { Duration::ZERO } else { *server.transaction_timeout.borrow() };

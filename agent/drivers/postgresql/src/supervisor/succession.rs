@@ -21,8 +21,6 @@ use tokio::time::{sleep, timeout};
 
 /// A successor of an older release, or without leases, never answers.
 const ANSWERED_WITHIN: Duration = Duration::from_secs(1);
-/// By then the read Service has usually stopped leading to the successor. A reader that still comes back only waits.
-const READERS_AFTER: Duration = Duration::from_millis(500);
 /// A successor that no election has reached by then serves reads again.
 const ELECTED_WITHIN: Duration = Duration::from_secs(60);
 
@@ -80,12 +78,11 @@ async fn await_election(server: Arc<Server>) {
         tracing::warn!(%error, "cannot hold logins for the switchover");
         return;
     }
-    let rerouted = sleep(REROUTED_WITHIN);
-    sleep(READERS_AFTER).await;
+    // A pooler opens one connection at a time, so all its readers would wait for one that the read Service leads here.
+    sleep(REROUTED_WITHIN).await;
     let limit = *server.transaction_timeout.borrow();
     drain::finish_transactions(&server, &mut session, limit, Then::Promote).await;
     session.close();
-    rerouted.await;
     server.held().hold.iter_mut().for_each(Hold::forget_earlier);
     report(&server, Succession::Ready);
     sleep(ELECTED_WITHIN).await;
