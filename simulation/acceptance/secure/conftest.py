@@ -15,6 +15,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption(
         "--autoscale", type=int, metavar="N", help="run the autoscaling benchmark, with a day of N minutes"
     )
+    parser.addoption("--peak", type=int, default=7, help="with --autoscale, the members that the spike needs")
     parser.addoption("--maintenance", type=int, metavar="N", help="run the maintenance benchmark, with N rounds")
     parser.addoption("--application", help="with --maintenance, run only this one, such as hikari")
     parser.addoption("--resize", action="store_true", help="change the CPU and memory of running pods instead")

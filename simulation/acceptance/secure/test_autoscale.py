@@ -31,7 +31,6 @@ TARGET = 60
 ADD_AFTER = 20
 COOLDOWN = 60
 GOAL = {
-    "bounds": {"min": 3, "max": 7},
     "target": {"cpuPercent": TARGET, "addAfter": f"{ADD_AFTER}s", "removeAfter": "60s"},
     "cooldowns": {"out": f"{COOLDOWN}s", "in": f"{COOLDOWN}s"},
 }
@@ -92,8 +91,8 @@ def cores(cluster: Cluster, pods: list[str]) -> float:
     return (cpu_seconds(cluster, pods) - before) / elapsed
 
 
-def rate_of_spike(cluster: Cluster, connect: Callable[[], Session]) -> float:
-    """The reads a second that take six replicas to the target, so that a day needs the same members anywhere.
+def rate_of_spike(cluster: Cluster, connect: Callable[[], Session], peak: int) -> float:
+    """The reads a second that take the peak's replicas to the target, so that a day needs the same members anywhere.
 
     The target leaves out what a replica uses without readers. It counts their logins, which do not depend on the rate.
     """
@@ -111,7 +110,7 @@ def rate_of_spike(cluster: Cluster, connect: Callable[[], Session]) -> float:
     cost = (high - low) / (HIGH_RATE - LOW_RATE)
     logins = low - idle - cost * LOW_RATE
     note(f"the replicas use {idle:.3f} cores without readers, {logins:.3f} for logins, and {cost * 1000:.1f} ms a read")
-    return (6 * REQUEST * TARGET / 100 - logins) / cost
+    return ((peak - 1) * REQUEST * TARGET / 100 - logins) / cost
 
 
 class Diary:
@@ -168,6 +167,7 @@ def back_up_around_scale_in(cluster: Cluster, timeline: Timeline) -> list[str]:
 def test_day_of_reads(backed_up: Cluster, pytestconfig: pytest.Config) -> None:
     cluster = backed_up
     seconds = 60 * pytestconfig.getoption("autoscale")
+    peak = pytestconfig.getoption("peak")
     # An unoptimized pilot needs more than the default request, and gets no more on a busy node.
     cluster.values["pilot"]["resources"] = {
         "requests": {"cpu": "100m", "memory": "32Mi"},
@@ -182,9 +182,9 @@ def test_day_of_reads(backed_up: Cluster, pytestconfig: pytest.Config) -> None:
     eventually("the first backup", lambda: "-first" in cluster.run("pilot backup list -n shop orders"))
     cluster.await_healthy()
     with clients(1, lambda: session(primary), write, lambda: WRITES_PER_SECOND) as first_writes:
-        spike_rate = rate_of_spike(cluster, lambda: session(replicas))
+        spike_rate = rate_of_spike(cluster, lambda: session(replicas), peak)
     note(f"the spike has {spike_rate:.0f} reads a second")
-    cluster.helm(policy={"scale": {"settle": "1s", **GOAL}, "backup": NO_SCHEDULES})
+    cluster.helm(policy={"scale": {"settle": "1s", "bounds": {"min": 3, "max": peak}, **GOAL}, "backup": NO_SCHEDULES})
     eventually("the rules", lambda: "target-out" in cluster.run("pilot why -n shop orders"))
 
     start = time.time()
@@ -224,7 +224,7 @@ def test_day_of_reads(backed_up: Cluster, pytestconfig: pytest.Config) -> None:
     reactions = [timeline.reaction(decision, ADD_AFTER) for decision in timeline.decisions if decision.is_out]
     for reaction in reactions:
         note(f"a first pod came {reaction.after_for:.1f} s after `for`, and {reaction.after_due:.1f} s after `dueAt`")
-    assert timeline.peak() == 7, "the spike needs seven members"
+    assert timeline.peak() == peak, f"the spike needs {peak} members"
     reversal = min(timeline.reversals())
     note(f"the size reversed after {reversal:.0f} s at the earliest, with a cooldown of {COOLDOWN} s")
 
