@@ -2,7 +2,8 @@
 # Usage: simulation/images/postgresql-images.sh DIRECTORY
 # Builds postgresql.tar (18) and postgresql-17.tar from the servers of .ci/fetch postgresql, without a container engine, and prints the
 # variables that name them. postgresql-pooler.tar has Debian's PgBouncer.
-# With PILOT_POSTGRESQL=17, the tests run on 17. With WITH_UPGRADES=1, postgresql-before.tar has an earlier minor version.
+# With PILOT_POSTGRESQL=17, the tests run on 17. With WITH_UPGRADES=1, postgresql-before.tar has an earlier minor version,
+# and postgresql-patroni.tar has Patroni, for the comparison of switchovers.
 #
 # The images have the user, locale, volume, PGDATA, socket directory and stop signal of the official ones, and entry points of our
 # own with the same behavior. Their shared files are in /usr/lib/postgresql/MAJOR/share. They have no JIT compiler, and cannot
@@ -83,6 +84,17 @@ build() {
     --env "PG_MAJOR=$major" --env "PG_VERSION=$version" --env "PGDATA=$data" --env PGHOST=/var/run/postgresql
 }
 
+# Patroni's programs name their directory in the cache, so the image has the same.
+build_patroni() {
+  local programs tree=$work/$selected
+  programs=$("$root/.ci/fetch" patroni)
+  tar -C / -c "$(dirname "${programs#/}")" | tar -C "$tree" -x
+  chmod -R go+rX "$tree"
+  mk lab.local/patroni:1 "$out/postgresql-patroni.tar" --compress none --layer "$(layer base)" --root-owned --tree "$tree" \
+    --dir root=755 --dir var/run/postgresql=3777,999:999 --entry patroni \
+    --env "PATH=/usr/lib/postgresql/$selected/bin:$programs:/usr/bin:/bin"
+}
+
 # It has the PgBouncer of Debian 13, like the Dockerfile's target `pooler`. That needs newer libraries than the base layer has.
 build_pooler() {
   local packages script
@@ -102,11 +114,17 @@ build_pooler() {
   locale_layer
   build 17 postgresql-17.tar
   build 18 postgresql.tar
-  if [ -n "${WITH_UPGRADES:-}" ]; then build "$selected-before" postgresql-before.tar; fi
+  if [ -n "${WITH_UPGRADES:-}" ]; then
+    build "$selected-before" postgresql-before.tar
+    build_patroni
+  fi
   build_pooler
 } >&2
 echo "PILOT_E2E_POOLER_IMAGE=lab.local/pgbouncer:1"
 echo "PILOT_E2E_POSTGRESQL_IMAGE=${names[$selected]}"
 echo "PILOT_E2E_POSTGRESQL_17_IMAGE=${names[17]}"
 echo "PILOT_E2E_POSTGRESQL_18_IMAGE=${names[18]}"
-if [ -n "${WITH_UPGRADES:-}" ]; then echo "PILOT_E2E_POSTGRESQL_BEFORE_IMAGE=${names[$selected-before]}"; fi
+if [ -n "${WITH_UPGRADES:-}" ]; then
+  echo "PILOT_E2E_POSTGRESQL_BEFORE_IMAGE=${names[$selected-before]}"
+  echo "PILOT_E2E_PATRONI_IMAGE=lab.local/patroni:1"
+fi

@@ -10,7 +10,8 @@ key() { openssl ecparam -name prime256v1 -genkey -noout -out "$1.key"; }
 
 authority() {
   key "$1"
-  openssl req -x509 -new -key "$1.key" -days 3650 -subj "/CN=$1" -out "$1.crt"
+  # Python refuses an authority without this extension.
+  openssl req -x509 -new -key "$1.key" -days 3650 -subj "/CN=$1" -addext keyUsage=critical,keyCertSign -out "$1.crt"
 }
 
 # Usage: certificate NAME AUTHORITY SUBJECT [ALTERNATIVE_NAMES]

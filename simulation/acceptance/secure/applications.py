@@ -1,7 +1,7 @@
-"""Applications with a connection pool on its defaults, which run on this machine and never retry a transaction.
+"""Applications with a pool or a driver on its defaults, which run on this machine and never retry a transaction.
 
-Each program in `pools` takes `DATABASE HOST:PORT read|write KEY_PREFIX CLIENTS PAUSE_MILLISECONDS`, and the variable
-PASSWORD of the user `app`. It prints each `Transaction` as a line of JSON, and exits when its standard input closes.
+Each program in `pools` takes `DATABASE HOST:PORT read|write KEY_PREFIX CLIENTS PAUSE_MILLISECONDS`, and the variables
+USERNAME, PASSWORD and CA. It prints each `Transaction` as a line of JSON, and exits when its standard input closes.
 """
 
 import functools
@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Literal
 
-from support.commands import run
+from support.commands import installed_at, run
 
 POOLS = Path(__file__).with_name("pools")
 CLIENTS = 16
@@ -40,6 +40,20 @@ class Transaction:
         return self.phase in ("", "release")
 
 
+@dataclass(frozen=True)
+class Target:
+    """What an application connects to."""
+
+    database: str
+    # HOST:PORT, or several with commas between them.
+    address: str
+    username: str
+    password: str
+    ca: Path
+    # A resolv.conf that names the cluster's DNS.
+    resolver: Path
+
+
 @functools.cache
 def command(application: str) -> list[str]:
     """Installs the application if needed."""
@@ -49,7 +63,9 @@ def command(application: str) -> list[str]:
             # The JVM's second compiler and parallel collector would compete with the members for the CPU.
             return ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", f"{java}:{java}/*", "Client"]
         case "psycopg":
-            return [f"{run(POOLS / 'install.sh', 'python')}/bin/python3", str(POOLS / "client.py")]
+            return [f"{run(POOLS / 'install.sh', 'python')}/bin/python3", "-B", str(POOLS / "client.py")]
+        case "python":
+            return [f"{installed_at('pytest-clients')}/python3", "-B", str(POOLS / "official.py")]
         case "go":
             return [f"{run(POOLS / 'install.sh', 'go')}/client"]
     raise ValueError(f"unknown application {application}")
@@ -79,18 +95,17 @@ class Application:
 
 
 @contextmanager
-def running(
-    application: str, database: str, address: str, password: str, work: Work, directory: Path
-) -> Iterator[Application]:
+def running(application: str, target: Target, work: Work, directory: Path) -> Iterator[Application]:
     prefix = f"{application}-{os.urandom(4).hex()}"
     output, log = directory / f"{prefix}.jsonl", directory / f"{prefix}.log"
-    arguments = [database, address, work, prefix, str(CLIENTS), str(round(PAUSES[work] * 1000))]
+    arguments = [target.database, target.address, work, prefix, str(CLIENTS), str(round(PAUSES[work] * 1000))]
     # This machine's variables, such as PGCONNECT_TIMEOUT, would change the drivers' defaults.
-    variables = {"PATH": os.environ["PATH"], "PASSWORD": password}
+    variables = {"PATH": os.environ["PATH"], "USERNAME": target.username, "PASSWORD": target.password, "CA": target.ca}
+    # A driver that follows the members must resolve their names, as it would in a pod.
+    in_cluster = ["unshare", "--mount", "sh", "-c", 'mount --bind "$0" /etc/resolv.conf && exec "$@"', target.resolver]
+    program = [*in_cluster, *command(application), *arguments]
     with output.open("ab") as stdout, log.open("ab") as stderr:
-        process = subprocess.Popen(
-            [*command(application), *arguments], env=variables, stdin=subprocess.PIPE, stdout=stdout, stderr=stderr
-        )
+        process = subprocess.Popen(program, env=variables, stdin=subprocess.PIPE, stdout=stdout, stderr=stderr)
     try:
         yield Application(process, output, log)
     finally:

@@ -16,11 +16,17 @@ class Route:
     name: str
     service: str
     work: Work
+    # By default, the database's.
+    port: int | None = None
 
 
 WRITES = Route("direct writes", "orders", "write")
 READS = Route("direct reads", "orders-read", "read")
-POOLER = Route("pooler", "orders-pooler", "write")
+POOLER = Route("pooled writes", "orders-pooler", "write")
+POOLED_READS = Route("pooled reads", "orders-pooler", "read", 5433)
+# Through a driver that follows the members, or repeats a request by itself.
+DRIVER_WRITES = Route("writes", "orders", "write")
+DRIVER_READS = Route("reads", "orders", "read")
 
 
 def summary(failed: Transaction) -> str:
@@ -99,7 +105,7 @@ class Report:
     acknowledged: set[str] = field(default_factory=set)
 
     def __str__(self) -> str:
-        rows = sorted(self.rows.items(), key=lambda item: [WRITES, READS, POOLER].index(item[0][0]))
+        rows = sorted(self.rows.items(), key=lambda item: item[0][0].name)
         table = [HEADINGS, ["---"] * len(HEADINGS)]
         table += [[route.name, application, *map(str, row.cells())] for (route, application), row in rows]
         widths = [max(map(len, column)) for column in zip(*table, strict=True)]
@@ -116,7 +122,7 @@ class Report:
         """`reader_moves` is how often a round can take a reader's member away. Waits depend on the machine."""
         missed = [f"{self.cut_off} readers were cut off"] if self.cut_off else []
         for (route, application), row in self.rows.items():
-            allowed = CLIENTS * {WRITES: 1, READS: reader_moves, POOLER: 0}[route]
+            allowed = CLIENTS * {WRITES: 1, READS: reader_moves}.get(route, 0)
             counts = {
                 "aborted transactions": row.aborted,
                 "refused connections": row.refused,

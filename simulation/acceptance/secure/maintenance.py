@@ -1,6 +1,6 @@
 """Runs a step of maintenance while applications use the cluster's Services."""
 
-import copy
+import re
 import time
 from collections.abc import Callable
 from contextlib import ExitStack, closing
@@ -9,15 +9,25 @@ from typing import Any
 
 from support.commands import note, run_line
 
-from secure.applications import Application, running
-from secure.client_errors import POOLER, READS, WRITES, Report
+from secure.applications import Application, Target, running
+from secure.client_errors import DRIVER_READS, DRIVER_WRITES, POOLED_READS, POOLER, READS, WRITES, Report, Route
 from secure.cluster import Cluster
 from secure.sessions import MysqlSession, PostgresqlSession, Service
 
 # The applications of a group run together, each on every path. All three would exceed PostgreSQL's 100 connections,
-# and queue for the pooler's 40. Alone, one needs at most 64: 16 writers, 16 readers and 16 from each pod of the pooler.
-GROUPS = {"postgresql": [["hikari"], ["psycopg"], ["go"]], "mysql": [["hikari", "go"]]}
-ROUTES = {"postgresql": [WRITES, READS, POOLER], "mysql": [WRITES, READS]}
+# and queue for the pooler's 40. Alone, one needs at most 48 on a member: 16, and as many from each pod of the pooler.
+GROUPS = {
+    "postgresql": [["hikari"], ["psycopg"], ["go"]],
+    "mysql": [["hikari", "go"]],
+    "mongodb": [["python"]],
+    "etcd": [["go"]],
+    "cassandra": [["python"]],
+    "opensearch": [["python"]],
+    "elasticsearch": [["python"]],
+}
+# The manual gives their drivers the name of each member.
+LISTS_MEMBERS = ["mongodb", "etcd"]
+ROUTES = {"postgresql": [WRITES, READS, POOLER, POOLED_READS], "mysql": [WRITES, READS]}
 # Errors can follow the end of a step, as when a pilot closes the sessions of a former primary.
 AFTERMATH = 5
 # Twice the time for which HikariCP and psycopg's pool wait for a connection.
@@ -33,10 +43,12 @@ class SessionQueries:
 
 
 STARTED = "(extract(epoch FROM backend_start) * 1e6)::bigint"
+# The pooler replaces its own sessions, and has one that watches each member.
+IS_DIRECT = "client_addr NOT IN (SELECT client_addr FROM pg_stat_activity WHERE application_name ^@ 'pilotmesh pool')"
 SESSION_QUERIES = {
     "postgresql": SessionQueries(
         f"SELECT {STARTED} FROM pg_stat_activity WHERE pid = pg_backend_pid()",
-        f"SELECT count(*) FROM pg_stat_activity WHERE usename = 'app' AND {STARTED} < {{}}",
+        f"SELECT count(*) FROM pg_stat_activity WHERE usename = 'app' AND {STARTED} < {{}} AND {IS_DIRECT}",
     ),
     "mysql": SessionQueries(
         "SELECT connection_id()",
@@ -57,12 +69,28 @@ def await_commits(applications: list[Application], seconds: int) -> list[int]:
     return stalled
 
 
+def target(cluster: Cluster, route: Route) -> Target:
+    hosts = [route.service]
+    if cluster.name in LISTS_MEMBERS:
+        hosts = [f"orders-{ordinal}.orders-members" for ordinal in range(cluster.members)]
+    address = ",".join(f"{host}.{cluster.namespace}.svc:{route.port or cluster.database.port}" for host in hosts)
+    login = "orders-user-app" if cluster.database.application else "orders-admin-login"
+    ca = cluster.directory / "clients-ca.crt"
+    ca.write_text(cluster.secret("orders-certificate", "ca.crt"))
+    server = run_line("kubectl -n kube-system get service kube-dns -o jsonpath={.spec.clusterIP}")
+    resolver = cluster.directory / "resolv.conf"
+    resolver.write_text(f"nameserver {server}\nsearch cluster.local\noptions ndots:5\n")
+    username, password = (cluster.secret(login, entry) for entry in ["username", "password"])
+    return Target(cluster.name, address, username, password, ca, resolver)
+
+
 class Benchmark:
     def __init__(self, cluster: Cluster, groups: list[list[str]], rounds: int) -> None:
         self.cluster = cluster
         self.groups = groups
         self.rounds = rounds
-        self.services = {route: Service(cluster, route.service) for route in ROUTES[cluster.name]}
+        routes = ROUTES.get(cluster.name, [DRIVER_WRITES, DRIVER_READS])
+        self.targets = {route: target(cluster, route) for route in routes}
 
     def measure(self, title: str, step: Callable[[], object], prepare: Callable[[], object] = lambda: None) -> Report:
         """Prints the results, and checks that no commit was lost. No application runs during `prepare`."""
@@ -72,15 +100,21 @@ class Benchmark:
                 for group in self.groups:
                     self.renew_token()
                     prepare()
-                    self.cluster.await_healthy()
+                    self.await_healthy()
                     note(f"{title}: round {number} of {self.rounds}, with {' and '.join(group)}")
                     self.run_round(group, step, report)
         finally:
             print(f"\n{self.cluster.name}, {title}, rounds: {self.rounds}\n\n{report}")
-        lost = report.acknowledged - set(self.cluster.connect(self.cluster.database.read).replace("|", " ").split())
+        lost = report.acknowledged - set(re.findall(r"[\w-]+", self.read_keys()))
         print(f"{len(lost)} of {len(report.acknowledged)} acknowledged keys are missing")
         assert not lost, sorted(lost)[:20]
         return report
+
+    def read_keys(self) -> str:
+        return self.cluster.connect(self.cluster.database.read)
+
+    def await_healthy(self) -> None:
+        self.cluster.await_healthy()
 
     def renew_token(self) -> None:
         """Ten rounds of every step outlast the user's first token."""
@@ -92,10 +126,9 @@ class Benchmark:
         cluster = self.cluster
         applications = {}
         with ExitStack() as stack:
-            for route, service in self.services.items():
-                address = f"{service.address}:{cluster.database.port}"
+            for route, address in self.targets.items():
                 for name in group:
-                    started = running(name, cluster.name, address, service.password, route.work, cluster.directory)
+                    started = running(name, address, route.work, cluster.directory)
                     applications[route, name] = stack.enter_context(started)
             everyone = list(applications.values())
             await_commits(everyone, 2 * RECOVERY)
@@ -105,15 +138,15 @@ class Benchmark:
                 application = applications[route, name]
                 evidence = f"{application.transactions()[-1:]} {application.log.read_text()[-2000:]}"
                 assert not count, f"{route.name}, {name}: {count} clients cannot commit before the step: {evidence}"
-            readers = {pod["metadata"]["uid"]: self.sessions(pod) for pod in with_role(cluster, "replica")}
+            readers = {pod["metadata"]["uid"]: self.sessions(pod) for pod in self.read_replicas()}
 
             begun = time.time()
             step()
-            cluster.await_healthy()
+            self.await_healthy()
             note(f"the cluster is healthy after {time.time() - begun:.0f} s")
             time.sleep(AFTERMATH)
             stalled = await_commits(everyone, RECOVERY)
-            for pod in with_role(cluster, "replica"):
+            for pod in self.read_replicas():
                 if pod["metadata"]["uid"] in readers:
                     mark, before = readers[pod["metadata"]["uid"]]
                     report.bystanders += before
@@ -125,12 +158,15 @@ class Benchmark:
             if route.work == "write":
                 report.acknowledged.update(done.key for done in transactions if done.is_committed)
 
+    def read_replicas(self) -> list[Any]:
+        return with_role(self.cluster, "replica") if READS in self.targets else []
+
     def sessions(self, pod: Any, mark: int | None = None) -> tuple[int, int]:
         """A mark, by default for the present, and how many of the applications' sessions on this member are older.
 
         The server has to count them, because a client of a Service does not know which member it has lost.
         """
-        member = copy.copy(self.services[READS])
+        member = Service(self.cluster, READS.service)
         member.address = pod["status"]["podIP"]
         queries = SESSION_QUERIES[self.cluster.name]
         connect = MysqlSession if self.cluster.name == "mysql" else PostgresqlSession

@@ -1,5 +1,6 @@
 """The maintenance benchmark: the errors that applications see during planned work, if they never retry."""
 
+import dataclasses
 import itertools
 import os
 import re
@@ -12,13 +13,30 @@ from support.kubernetes import eventually
 from secure.applications import command
 from secure.client_errors import Report
 from secure.cluster import Cluster
+from secure.databases import DATABASES
 from secure.installation import install
 from secure.maintenance import GROUPS, Benchmark, with_role
+from secure.patroni import patroni
 
 pytestmark = [pytest.mark.databases(*GROUPS), pytest.mark.mode("maintenance")]
 
 # Its value is the namespace, so that a drain evicts no pods of other tests or of Kubernetes itself.
 LABEL = "maintenance-of"
+HAVE_PRIMARY = ["postgresql", "mysql", "mongodb"]
+# Data that stays available while a member is down, and statements that return every key.
+SEARCH = {
+    "create": """-c 'PUT /t {"settings": {"number_of_shards": 3, "max_result_window": 1000000}}' -- --fail""",
+    "read": "-c 'GET /t/_search?size=1000000&filter_path=hits.hits._id' -- --fail",
+}
+STATEMENTS = {
+    "etcd": {"read": "-- get --prefix go --keys-only"},
+    "cassandra": {
+        "create": DATABASES["cassandra"].create.replace("'replication_factor': 1", "'replication_factor': 3"),
+        "read": "-c 'CONSISTENCY ALL; SELECT k FROM s.t' -- --connect-timeout=60 --request-timeout=60",
+    },
+    "opensearch": SEARCH,
+    "elasticsearch": SEARCH,
+}
 
 
 @pytest.fixture(scope="module")
@@ -42,6 +60,7 @@ def benchmark(uninstalled: Cluster, pytestconfig: pytest.Config) -> Benchmark:
     }
     if cluster.name == "postgresql":
         cluster.values["pooler"] = {"image": image("PILOT_E2E_POOLER_IMAGE")}
+    cluster.database = dataclasses.replace(cluster.database, **STATEMENTS.get(cluster.name, {}))
     install(cluster)
     await_pooler(cluster)
     return Benchmark(cluster, groups, pytestconfig.getoption("maintenance"))
@@ -85,6 +104,7 @@ def resize(cluster: Cluster, members: int) -> None:
     eventually(f"{members} pods", lambda: len(cluster.pods()) == members)
 
 
+@pytest.mark.databases(*HAVE_PRIMARY)
 def test_switchover(benchmark: Benchmark) -> None:
     check_aims(benchmark.measure("switchover", lambda: switch_over(benchmark.cluster)))
 
@@ -106,6 +126,13 @@ def test_mysqls_own_change_of_primary(benchmark: Benchmark) -> None:
     benchmark.measure("group_replication_set_as_primary", set_as_primary)
 
 
+@pytest.mark.databases("postgresql")
+def test_patronis_own_change_of_primary(benchmark: Benchmark) -> None:
+    """For comparison, so it has no aims."""
+    with patroni(benchmark, image("PILOT_E2E_PATRONI_IMAGE")) as peer:
+        peer.measure("Patroni's switchover", peer.switch_over)
+
+
 def test_rolling_restart(benchmark: Benchmark) -> None:
     cluster = benchmark.cluster
 
@@ -122,17 +149,20 @@ def test_node_drain(benchmark: Benchmark) -> None:
     def nodes() -> dict[str, str]:
         return {pod["metadata"]["name"]: pod["spec"]["nodeName"] for pod in cluster.pods()}
 
-    def isolate_primary() -> None:
+    def alone() -> list[str]:
         """An evicted member waits for the node of its volume, so the PDB would never let a second one go."""
         placed = nodes()
         members_on = Counter(placed.values())
-        alone = [name for name, node in placed.items() if members_on[node] == 1]
-        assert alone, "no member is alone on its node: use a Kubernetes with three nodes"
-        if primary(cluster) not in alone:
-            switch_over(cluster, alone[0])
+        names = [name for name, node in placed.items() if members_on[node] == 1]
+        assert names, "no member is alone on its node: use a Kubernetes with three nodes"
+        return names
+
+    def isolate_primary() -> None:
+        if cluster.name in HAVE_PRIMARY and primary(cluster) not in alone():
+            switch_over(cluster, alone()[0])
 
     def drain() -> None:
-        node = nodes()[primary(cluster)]
+        node = nodes()[primary(cluster) if cluster.name in HAVE_PRIMARY else alone()[0]]
         own = f"--pod-selector={LABEL}={cluster.namespace}"
         try:
             run_line(f"kubectl drain {node} {own} --ignore-daemonsets --delete-emptydir-data --timeout=10m")
@@ -182,6 +212,7 @@ def test_pooler_replacement(benchmark: Benchmark) -> None:
     check_aims(benchmark.measure("replacement of the pooler's pods", replace), reader_moves=0)
 
 
+@pytest.mark.databases("postgresql", "mysql")
 def test_minor_upgrade(benchmark: Benchmark) -> None:
     """Each round first goes back to the earlier version. It is the last test, because that could strand the others."""
     cluster = benchmark.cluster

@@ -357,16 +357,13 @@ fn kubernetes() -> Vec<Suite> {
         .run(Postgresql.python_on_kubernetes("secure", "--autoscale 20"))
         .tier(Tier::Soak)
         .minutes(36),
-        Suite::kubernetes(&[Mysql], "planned-work-mysql", "applications' errors during maintenance")
-            .reads(REAL)
-            .run(Mysql.python_on_kubernetes("secure", "--maintenance 2"))
-            .tier(Tier::Soak)
-            .minutes(30),
-        Suite::kubernetes(&[Postgresql], "planned-work-postgresql", "applications' errors during maintenance")
-            .reads(REAL)
-            .run(Postgresql.python_on_kubernetes("secure", "--maintenance 2"))
-            .tier(Tier::Soak)
-            .minutes(60),
+        planned_work(Cassandra, 40),
+        planned_work(Opensearch, 40),
+        planned_work(Elasticsearch, 40),
+        planned_work(Etcd, 15),
+        planned_work(Mongodb, 20),
+        planned_work(Mysql, 30),
+        planned_work(Postgresql, 60),
         resize(Mongodb, "the cache follows a memory limit that changes in place"),
         resize(Mysql, "the buffer pool follows a memory limit that changes in place"),
         resize(Postgresql, "CPU changes in place, by the values and by a rule, and each obstacle gives a reason"),
@@ -401,6 +398,14 @@ fn production(database: Database) -> Suite {
     let about = "the values for production: the installation, the first backup, a drill and `pilot doctor`";
     let suite = Suite::kubernetes(&[database], &format!("production-{database}"), about);
     suite.run(database.python_on_kubernetes("secure", "--production")).minutes(5)
+}
+
+fn planned_work(database: Database, minutes: u32) -> Suite {
+    Suite::kubernetes(&[database], &format!("planned-work-{database}"), "applications' errors during maintenance")
+        .reads(REAL)
+        .run(database.python_on_kubernetes("secure", "--maintenance 2"))
+        .tier(Tier::Soak)
+        .minutes(minutes)
 }
 
 fn resize(database: Database, about: &str) -> Suite {

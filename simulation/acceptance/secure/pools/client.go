@@ -1,4 +1,4 @@
-// An application with pgxpool, or with database/sql for MySQL. ../applications.py describes its arguments and its output.
+// An application with pgxpool, database/sql for MySQL, or etcd's client. ../applications.py describes its arguments and output.
 package main
 
 import (
@@ -12,6 +12,7 @@ import (
 	"log"
 	"os"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -19,6 +20,8 @@ import (
 	"github.com/go-sql-driver/mysql"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
+	"go.etcd.io/etcd/client/pkg/v3/transport"
+	etcd "go.etcd.io/etcd/client/v3"
 )
 
 type line struct {
@@ -109,6 +112,24 @@ func openMysql(address string, size int) beginner {
 	}
 }
 
+// Each request is a transaction of its own.
+func openEtcd(addresses string, _ int) beginner {
+	client := must(etcd.New(etcd.Config{
+		Endpoints: strings.Split(addresses, ","),
+		TLS:       must(transport.TLSInfo{TrustedCAFile: os.Getenv("CA")}.ClientConfig()),
+		Username:  os.Getenv("USERNAME"),
+		Password:  os.Getenv("PASSWORD"),
+	}))
+	return func(key string) (transaction, error) {
+		return transaction{
+			insert:  func() error { return errorOf(client.Put(context.Background(), key, "")) },
+			read:    func() error { return errorOf(client.Get(context.Background(), key)) },
+			commit:  func() error { return nil },
+			release: func() {},
+		}, nil
+	}
+}
+
 // transact returns the last phase that it has reached.
 func transact(begin beginner, key string, writes bool, pause time.Duration) (string, error) {
 	tx, err := begin(key)
@@ -154,11 +175,8 @@ func main() {
 	database, address, writes, prefix := os.Args[1], os.Args[2], os.Args[3] == "write", os.Args[4]
 	clients := must(strconv.Atoi(os.Args[5]))
 	pause := time.Duration(must(strconv.Atoi(os.Args[6]))) * time.Millisecond
-	open := openPostgresql
-	if database == "mysql" {
-		open = openMysql
-	}
-	begin := open(address, clients)
+	open := map[string]func(string, int) beginner{"postgresql": openPostgresql, "mysql": openMysql, "etcd": openEtcd}
+	begin := open[database](address, clients)
 
 	var stop atomic.Bool
 	var running sync.WaitGroup

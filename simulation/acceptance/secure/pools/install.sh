@@ -10,7 +10,10 @@ case $language in
     packages=(com.zaxxer:HikariCP:7.1.0 org.slf4j:slf4j-{api,simple}:2.0.20 com.mysql:mysql-connector-j:26.10.0
       org.postgresql:postgresql:42.7.15)
     ;;
-  go) packages=(github.com/go-sql-driver/mysql@v1.11.0 github.com/jackc/pgx/v5/pgxpool@v5.14.1) ;;
+  go)
+    packages=(github.com/go-sql-driver/mysql@v1.11.0 github.com/jackc/pgx/v5/pgxpool@v5.14.1
+      go.etcd.io/etcd/client/v3@v3.7.5)
+    ;;
   *) echo "unknown language $language: use python, java or go" >&2; exit 2 ;;
 esac
 directory=${XDG_CACHE_HOME:-$HOME/.cache}/pilotmesh/pools-$language-$(echo "${packages[*]}" | sha256sum | cut -c-8)
