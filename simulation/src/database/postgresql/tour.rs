@@ -1,9 +1,9 @@
 //! The tour on a PostgreSQL cluster.
 
-use super::scenario::{Postgres, autoscale, failover};
+use super::scenario::{Postgres, application, autoscale, failover};
 use crate::sandbox::chapters::{self, Chapter};
+use crate::scenario::sandbox::returns;
 use crate::scenario::sandbox::voters::operations;
-use crate::scenario::sandbox::{returns, roll};
 
 pub(super) const CHAPTERS: &[Chapter] = &[
     chapters::FORM.titled("create a cluster of three: one member initializes it, and two clone the primary"),
@@ -24,7 +24,7 @@ pub(super) const CHAPTERS: &[Chapter] = &[
     },
     Chapter {
         title: "change the pod template: the standbys restart, then the primary switches over",
-        run: |running| Box::pin(roll::roll(&mut running.stage)),
+        run: |running| Box::pin(application::roll(&mut running.stage)),
     },
     Chapter {
         title: "delete a member's volume: a new clone replaces it",

@@ -1,6 +1,7 @@
 //! Scenarios for PostgreSQL. Results are checked with SQL, `psql` and `pgbench`, not only against the pilots' reports.
 
 mod adoption;
+pub(super) mod application;
 mod archive;
 pub(super) mod autoscale;
 mod backup;
