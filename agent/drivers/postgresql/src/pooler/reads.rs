@@ -25,7 +25,7 @@ impl Pooler {
             sleep(CONFIGURE_EVERY).await;
             while tasks.try_join_next().is_some() {}
             watched.retain(|_, task| !task.is_finished());
-            // A pooler that nobody reads through takes no connection from the replicas.
+            // Without readers, the pooler takes no connection from the replicas.
             if !Side::Reads.has_servers().await {
                 tasks.abort_all();
                 continue;

@@ -73,7 +73,7 @@ impl Client {
 
 /// Closes each session as soon as it is between transactions. It names the transactions that remain, and the caller ends them.
 ///
-/// The poolers keep away while `session` stays open.
+/// The poolers do not use this server while `session` stays open.
 pub(super) async fn finish_transactions(server: &Server, session: &mut Session<'_>, limit: Duration, then: Then) {
     let began = Instant::now();
     match drain(server, session, limit, then).await {

@@ -382,7 +382,7 @@ impl Supervisor {
                 persist(&self.server, memory).await?;
             }
         }
-        // The poolers keep away until this session ends with the server.
+        // The poolers stay paused while this connection is open, so it must last until the server stops.
         let mut session = Session::with_deadline(&self.server.launch.access, DRAIN_ANSWERS_WITHIN);
         if self.may_drain() {
             succession::dismiss(&self.server);
