@@ -10,7 +10,9 @@ from pathlib import Path
 import pytest
 
 # The helpers have assertions too.
-pytest.register_assert_rewrite("adopt", "damage", "drivers", "imports", "secure", "standby", "support", "top", "users")
+pytest.register_assert_rewrite(
+    "adopt", "damage", "drivers", "imports", "restores", "secure", "standby", "support", "top", "users"
+)
 
 MODES = ["deployment", "hold", "benchmark", "runbook", "autoscale", "maintenance", "resize", "production"]
 

@@ -40,6 +40,7 @@ class Site:
         self.rows("kept")
         self.time = datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%S.%f")[:-3] + "Z"
         self.insert(4, "kept")
+        self.rewrite_live_file()
         self.restore(f"--to {self.time} --replace --dry-run")
 
         self.chunk = self.chunk_in(self.bad)
@@ -107,6 +108,19 @@ class Site:
         if self.name == "mongodb":
             return sorted(item["_id"] for item in self.mongo[database].all.find())
         return sorted(int(row) for row in self.sql(database, "SELECT id FROM items"))
+
+    def rewrite_live_file(self) -> None:
+        """A restore would otherwise take the damaged file from the live data. The rows stay as they are."""
+        if self.name == "mongodb":
+            self.mongo[HIT].items.insert_one({"_id": 0})
+            self.mongo[HIT].items.delete_one({"_id": 0})
+            self.mongo.admin.command("fsync")
+            return
+        self.sql(HIT, "INSERT INTO items VALUES (0); DELETE FROM items WHERE id = 0")
+        if self.name == "postgresql":
+            self.sql(HIT, "CHECKPOINT")
+        else:
+            self.flushed_file()
 
     def flushed_file(self) -> str:
         """The file of the table that will be damaged."""

@@ -70,6 +70,7 @@ def test_damaged_pack_is_named_and_changes_no_live_data(site: Site) -> None:
     assert len(added) < 500
     pack = pack_in(site, backup)
     pack.write_bytes(bytes(pack.stat().st_size))
+    site.rewrite_live_file()
     assert pack.name in refusal(site.restore, f"{backup} --replace")
     assert site.rows(HIT) == [2, 3]
     if site.name == "postgresql":

@@ -100,6 +100,7 @@ def test_backup_under_writes_gives_the_same_rows_without_the_file(site: Site) ->
         busy = site.take()
     site.restore(f"{busy} --only kept --as intact")
     site.chunk_in(busy).unlink()
+    site.rewrite_live_file()
     if message := refusal(site.restore, f"{busy} --only kept --as salvaged"):
         # That depends on whether the clone's redo log changes the file.
         assert site.name == "mysql" and site.finding in message

@@ -128,20 +128,24 @@ def restore_listed(world: World, random: Random, is_earliest: bool = False) -> N
 
 
 def restore_copy(world: World, random: Random, is_away: bool = False) -> None:
-    compare_copy(world, *choose_time(world, random, is_away))
+    moment, is_listed = choose_time(world, random, is_away)
+    if compare_copy(world, moment, is_listed):
+        compare_copy(world, moment, is_listed, is_table=True)
 
 
-def compare_copy(world: World, moment: float, is_listed: bool) -> bool:
-    """Restores one database under another name, and checks and drops it. False if that is rightly refused."""
+def compare_copy(world: World, moment: float, is_listed: bool, is_table: bool = False) -> bool:
+    """Restores one database or its table under another name, and checks and drops it. False if rightly refused."""
     cluster = world.primary
     sales = world.sales
     name = f"copy{len(sales.ledger.writes)}"
-    if not request_restore(world, moment, is_listed, "--only", sales.name, "--as", name):
+    only, renamed = (f"{sales.name}.orders", f"{sales.name}.{name}") if is_table else (sales.name, name)
+    if not request_restore(world, moment, is_listed, "--only", only, "--as", renamed):
         return False
+    database, table = (sales.name, name) if is_table else (name, "orders")
 
     def check() -> bool:
-        with closing(sales.family.connect(cluster.administrator(sales.await_write().host, name))) as session:
-            found = session.keys()
+        with closing(sales.family.connect(cluster.administrator(sales.await_write().host, database))) as session:
+            found = session.keys(table)
         # If the clock has shown that time twice, either moment will do.
         states = [sales.ledger.at(at) for at in clock.moments(world.jumps, moment) if at < time.time()]
         expected = next((rows for rows in states if rows.required <= found <= rows.allowed), states[0])
@@ -150,10 +154,13 @@ def compare_copy(world: World, moment: float, is_listed: bool) -> bool:
 
     def drop() -> bool:
         with closing(sales.family.connect(cluster.administrator(sales.await_write().host, sales.name))) as session:
-            session.drop_database(name)
+            if is_table:
+                session.drop_table(name)
+            else:
+                session.drop_database(name)
         return True
 
-    eventually(Check.DONE, f"the restored database {name}", check)
+    eventually(Check.DONE, f"the restored copy {name}", check)
     eventually(Check.DONE, f"{name} to be dropped", drop)
     return True
 

@@ -68,8 +68,12 @@ class MongodbSession(Session):
         self.database.orders.find_one({"_id": key})
 
     @errors()
-    def keys(self) -> set[int]:
-        return {order["_id"] for order in self.database.orders.find()}
+    def keys(self, table: str = "orders") -> set[int]:
+        return {order["_id"] for order in self.database[table].find()}
+
+    @errors()
+    def drop_table(self, name: str) -> None:
+        self.database.drop_collection(name)
 
     @errors()
     def drop_database(self, name: str) -> None:

@@ -67,10 +67,13 @@ class MysqlSession(Session):
         self.run(f"SELECT id FROM orders WHERE id = {key}")
 
     @errors()
-    def keys(self) -> set[int]:
+    def keys(self, table: str = "orders") -> set[int]:
         cursor = self.connection.cursor()
-        cursor.execute("TABLE orders")
+        cursor.execute(f"TABLE {table}")
         return {key for (key,) in cursor.fetchall()}
+
+    def drop_table(self, name: str) -> None:
+        self.run(f"DROP TABLE IF EXISTS {name}")
 
     def drop_database(self, name: str) -> None:
         self.run(f"DROP DATABASE IF EXISTS {name}")

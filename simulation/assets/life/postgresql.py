@@ -71,8 +71,11 @@ class PostgresqlSession(Session):
         self.run(f"SELECT id FROM orders WHERE id = {key}")
 
     @errors()
-    def keys(self) -> set[int]:
-        return {key for (key,) in self.connection.execute("TABLE orders")}
+    def keys(self, table: str = "orders") -> set[int]:
+        return {key for (key,) in self.connection.execute(f"TABLE {table}")}
+
+    def drop_table(self, name: str) -> None:
+        self.run(f"DROP TABLE IF EXISTS {name}")
 
     def drop_database(self, name: str) -> None:
         self.run(f"DROP DATABASE IF EXISTS {name} WITH (FORCE)")

@@ -72,6 +72,11 @@ impl Database {
         self.suite(&format!("damaged-file-{self}"), about).run(self.python("damage", ""))
     }
 
+    pub(crate) fn cheap_restores(self) -> Suite {
+        let about = "a restore reuses the live data, and a table returns alone, on real servers";
+        self.suite(&format!("cheap-restores-{self}"), about).run(self.python("restores", ""))
+    }
+
     pub(crate) fn drivers(self, about: &str) -> Suite {
         self.suite(&format!("{self}-drivers"), about).run(self.python("drivers", ""))
     }

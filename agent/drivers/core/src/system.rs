@@ -14,7 +14,9 @@ use linux as calls;
 use macos as calls;
 
 pub use calls::{BOOT_CLOCK, adopt_orphans, die_with_parent, evict_from_cache};
-pub(crate) use calls::{PATH_ONLY, create_unnamed, open_beneath, permissions, stop_reading_ahead, sync_file_system};
+pub(crate) use calls::{
+    PATH_ONLY, copy_range, create_unnamed, open_beneath, permissions, stop_reading_ahead, sync_file_system,
+};
 
 /// Which symbolic links a path may have.
 #[derive(Debug, Clone, Copy)]

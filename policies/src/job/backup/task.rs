@@ -10,7 +10,7 @@ use crate::assess::activity::{Activity, RestorePhase, Running};
 use crate::assess::availability::not_all_serving;
 use crate::assess::peers::schema_unsettled;
 use crate::assess::restore::missing_members;
-use crate::assess::{datacenters, down, size, upgrade};
+use crate::assess::{datacenters, down, primary, size, upgrade};
 use crate::database::BackupBy;
 use crate::plan::{self, Decision, Plan};
 use crate::policy::schedule::rfc3339;
@@ -287,6 +287,9 @@ pub(super) fn participants(backups: &Backups<'_>, task: &Task) -> Result<Members
         let chosen = secondary::choose(backups.cx)?;
         return Ok(members.filter(|(name, _)| name == chosen).collect());
     }
+    if let Some(chosen) = holder_of_chunks(backups, task) {
+        return Ok(members.filter(|(name, _)| name == chosen).collect());
+    }
     if world.traits.backup == BackupBy::OneMember || task.work.action() == Action::Delete {
         let wanted = size::wanted(backups.cx);
         let serving = members.filter(|(name, _)| serves(name));
@@ -309,6 +312,20 @@ pub(super) fn participants(backups: &Backups<'_>, task: &Task) -> Result<Members
         wait_if(upgrade::mixed(world, record).map(TaskWait::MixedVersions))?;
     }
     Ok(members.collect())
+}
+
+/// The member that takes the backups, for a restore of one of them. Members with the same rows have different bytes in their
+/// files, so only this one can take most chunks from its own.
+fn holder_of_chunks<'a>(backups: &Backups<'a>, task: &Task) -> Option<&'a PilotName> {
+    let cx = backups.cx;
+    let is_own = task.work.restores() && task.work.source().cluster.is_none() && !backups.state.awaits_restore;
+    let has_data = task.work.replaces() || !task.work.is_whole();
+    if !is_own || !has_data || !cx.world.traits.backs_up_secondary {
+        return None;
+    }
+    let chosen = secondary::choose(cx).ok()?;
+    let stays = !size::wanted(cx).exclude(cx.world, chosen);
+    (stays && primary::serving_report(cx, chosen).is_some()).then_some(chosen)
 }
 
 /// A task that changes no data waits only briefly for an operation, which may need hours or a dead node.

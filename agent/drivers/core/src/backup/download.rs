@@ -1,13 +1,13 @@
 //! Reads a backup's files. Every chunk is checked against its hash.
 
 use super::chunk::Part;
-use super::codec::Workers;
+use super::codec::{Codec, Workers};
 use super::fetch::{Damaged, Fetched, Source};
 use super::file_list::Unread;
 use super::format::{DAMAGED, File, SchemaObject};
 use super::meter::{REQUESTS, SECTIONS_IN_TRANSFER, SMALL_REQUESTS};
 use super::unpack::{self, Grouped, Outputs, Packed};
-use super::{Backup, Meter, Repository, Result, io_failure, require_space};
+use super::{Backup, Meter, Repository, Result, io_failure, local, require_space};
 use crate::volume::{ORDINARY, Volume};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use protocol::backup::Failure;
@@ -31,6 +31,15 @@ pub struct Reader<'a> {
     pub host: &'a str,
     /// Counts and limits the bytes.
     pub meter: &'a Meter,
+}
+
+/// What a restore need not download.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Shortcuts<'a> {
+    /// The directory of the live data, which has its files under the same paths as the backup.
+    pub(super) live: Option<&'a Path>,
+    /// Whether a file is not needed at all.
+    pub(super) leaves_out: Option<&'a dyn Fn(&File) -> bool>,
 }
 
 impl<'a> Reader<'a> {
@@ -89,25 +98,30 @@ impl<'a> Reader<'a> {
 
     /// [`Self::download_to`] for all files, whose list is never in memory as a whole.
     pub async fn download_all(self, volume: Volume<'_>, folder: &Path) -> Result<()> {
-        self.download_around(volume, folder, &|_: &File, _: Damaged| false).await
+        self.download_around(volume, folder, Shortcuts::default(), &|_: &File, _: Damaged| false).await.map(drop)
     }
 
-    /// [`Self::download_all`] without the damaged files that `tolerate` accepts.
+    /// [`Self::download_all`] without the damaged files that `tolerate` accepts. Returns the bytes that the live data had.
     pub(super) async fn download_around(
         self,
         volume: Volume<'_>,
         folder: &Path,
+        shortcuts: Shortcuts<'a>,
         tolerate: &impl Fn(&File, Damaged) -> bool,
-    ) -> Result<()> {
-        let transfer = &self.transfer()?;
+    ) -> Result<u64> {
+        let transfer = &Transfer { live: shortcuts.live, ..self.transfer()? };
         let download = |unread: Unread| async move {
             let loaded = transfer.source.load(&transfer.workers, unread).await?;
-            let files = loaded.map_err(|damaged| transfer.source.corrupt_list(damaged))?.section.into_files();
+            let mut files = loaded.map_err(|damaged| transfer.source.corrupt_list(damaged))?.section.into_files();
+            for file in files.extract_if(.., |file| shortcuts.leaves_out.is_some_and(|leaves_out| leaves_out(file))) {
+                self.meter.advance(file.size);
+            }
             transfer.download(volume, Grouped::new(&files), folder, tolerate).await
         };
         let list = self.repository.file_list(self.backup, self.host).await?;
         stream::iter(list.sections).map(Ok).try_for_each_concurrent(SECTIONS_IN_TRANSFER, download).await?;
-        transfer.flush_above(0, volume, folder).await
+        transfer.flush_above(0, volume, folder).await?;
+        Ok(transfer.from_live.get())
     }
 
     fn transfer(self) -> Result<Transfer<'a>> {
@@ -118,6 +132,8 @@ impl<'a> Reader<'a> {
             meter: self.meter,
             finding: Cell::new(None),
             unflushed: Cell::new(0),
+            live: None,
+            from_live: Cell::new(0),
         })
     }
 }
@@ -131,6 +147,10 @@ struct Transfer<'a> {
     finding: Cell<Option<Failure>>,
     /// The bytes of the packed files since the last flush.
     unflushed: Cell<u64>,
+    /// See [`Shortcuts::live`].
+    live: Option<&'a Path>,
+    /// The bytes that were taken from there.
+    from_live: Cell<u64>,
 }
 
 impl Transfer<'_> {
@@ -204,8 +224,16 @@ impl Transfer<'_> {
     ) -> Result<()> {
         let outputs = Outputs::prepare(volume, folder, &packed.files)?;
         let key = self.source.cipher.to_owned_key();
-        let (is_written, outputs) = self.workers.run(move |_| (outputs.are_written(key.cipher()), outputs)).await?;
-        if !is_written {
+        let live = self.live.map(Path::to_owned);
+        let look = move |_: &mut Codec| {
+            let is_written = outputs.are_written(key.cipher());
+            let is_copied = !is_written && live.is_some_and(|live| outputs.copy_from(&live, key.cipher()).is_ok());
+            (is_written, is_copied, outputs)
+        };
+        let (is_written, is_copied, outputs) = self.workers.run(look).await?;
+        if is_copied {
+            self.from_live.update(|bytes| bytes + packed.bytes());
+        } else if !is_written {
             match self.fetch_uncounted(packed.pack, move |content| outputs.write(content)).await? {
                 Ok(written) => written?,
                 Err(damaged) => {
@@ -249,10 +277,16 @@ impl Transfer<'_> {
         let damage = &OnceLock::new();
         volume.create_directories(path.parent().unwrap_or(folder)).map_err(failed)?;
         let output = Arc::new(volume.create(&partial, ORDINARY).map_err(failed)?);
+        let live = &self.live.and_then(|live| volume.open(&live.join(&file.path)).ok()).map(Arc::new);
         let download = |part: Part| {
             let output = Arc::clone(&output);
-            let write = move |content: &[u8]| write_out(&output, content, part.offset);
             async move {
+                if let Some(live) = live
+                    && self.copy_from_live(live, &output, part).await?
+                {
+                    return Ok(());
+                }
+                let write = move |content: &[u8]| write_out(&output, content, part.offset);
                 match self.fetch(part, write).await? {
                     Ok(written) => written.map_err(failed)?,
                     Err(damaged) => _ = damage.get_or_init(|| damaged),
@@ -276,6 +310,16 @@ impl Transfer<'_> {
         }
         tokio::task::spawn_blocking(move || output.sync_data()).await.map_err(Failure::transient)?.map_err(failed)?;
         volume.rename(&partial, &path).map_err(failed)
+    }
+
+    async fn copy_from_live(&self, live: &Arc<fs::File>, output: &Arc<fs::File>, part: Part) -> Result<bool> {
+        let cipher = self.source.cipher;
+        let is_copied = local::copy_part(&self.workers, cipher, Arc::clone(live), Arc::clone(output), part).await?;
+        if is_copied {
+            self.meter.advance(part.length as u64);
+            self.from_live.update(|bytes| bytes + part.length as u64);
+        }
+        Ok(is_copied)
     }
 
     async fn fetch<T: Send + 'static>(

@@ -43,6 +43,11 @@ pub enum Recovery {
     Copy(String),
 }
 
+/// Whether `--only` can name this.
+pub fn is_selectable(name: &str) -> bool {
+    !name.contains(|c: char| c.is_whitespace() || c.is_control() || "*,".contains(c))
+}
+
 /// What one transaction has dropped or truncated.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Loss {

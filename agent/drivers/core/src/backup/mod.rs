@@ -23,6 +23,7 @@ mod http;
 mod kept;
 mod keys;
 pub mod live;
+mod local;
 pub mod log;
 mod meter;
 pub mod notes;

@@ -1,6 +1,7 @@
-//! Restores some databases of one member's backup, although files of its other databases are damaged.
+//! The download for a user's restore of one member's backup. It reuses the live data, and goes on without the damaged files of
+//! databases that the user has not asked for.
 
-use super::download::Reader;
+use super::download::{Reader, Shortcuts};
 use super::fetch::Damaged;
 use super::format::File;
 use super::log::fallback::earlier_base;
@@ -16,6 +17,7 @@ use protocol::restore::log_target::LogTarget;
 use serde::{Deserialize, Serialize};
 use std::cell::RefCell;
 use std::io;
+use std::path::Path;
 
 /// The workspace entry with the [`Finding`] of the last download, if it had one.
 const FINDING: &str = "finding";
@@ -39,19 +41,26 @@ struct Finding {
     remedy: String,
 }
 
-/// A restore that a user has asked for. Drills and standbys need all files.
+/// A restore that a user has asked for. Drills and standbys prove the destination, so they read all files from it.
 #[derive(Clone, Copy)]
 pub struct Salvage<'a> {
     work: &'a BackupTask,
     workspace: Workspace<'a>,
+    shortcuts: Shortcuts<'a>,
 }
 
 impl<'a> Salvage<'a> {
-    /// `None` for any other task.
-    pub fn of<D>(task: &Task<'a, D>) -> Option<Self> {
+    /// `None` for any other task. `live` is the member's data directory.
+    pub fn of<D>(task: &Task<'a, D>, live: &'a Path) -> Option<Self> {
         let work = &task.run.task.work;
         let is_restore = matches!(work, BackupTask::Restore { .. });
-        is_restore.then(|| Self { work, workspace: task.workspace() })
+        let shortcuts = Shortcuts { live: Some(live), leaves_out: None };
+        is_restore.then(|| Self { work, workspace: task.workspace(), shortcuts })
+    }
+
+    /// The same, without the files that `leaves_out` accepts.
+    pub fn without(self, leaves_out: &'a dyn Fn(&File) -> bool) -> Self {
+        Self { shortcuts: Shortcuts { leaves_out: Some(leaves_out), ..self.shortcuts }, ..self }
     }
 
     /// Downloads the files into the staged data. It fails at the first damaged one that the restore needs.
@@ -65,7 +74,7 @@ impl<'a> Salvage<'a> {
             !is_needed(file)
         };
         let data = staging.data();
-        let downloaded = reader.download_around(staging.volume, &data, &tolerate).await;
+        let downloaded = reader.download_around(staging.volume, &data, self.shortcuts, &tolerate).await;
         let found = found.into_inner();
         if let Some((file, damaged)) = found.iter().find(|(file, _)| is_needed(file)) {
             let others = match layout.database(&file.path) {
@@ -80,7 +89,8 @@ impl<'a> Salvage<'a> {
                 damaged.chunk.key(&reader.backup.home, reader.host)
             )));
         }
-        downloaded?;
+        let bytes = downloaded?;
+        tracing::info!(bytes, "took from the live data what it shares with the backup");
         if found.is_empty() {
             return self.workspace.save(FINDING, &None::<Finding>);
         }

@@ -58,6 +58,8 @@ pub(super) struct Outputs {
 }
 
 struct Output {
+    /// Its path in the backup.
+    path: String,
     name: String,
     offset: usize,
     size: usize,
@@ -72,6 +74,7 @@ impl Outputs {
             let (directory, name) = file.path.rsplit_once('/').unwrap_or(("", &file.path));
             let slice = file.chunks.first().and_then(|chunk| chunk.slice);
             by_directory.entry(directory).or_default().push(Output {
+                path: file.path.clone(),
                 name: name.to_owned(),
                 offset: slice.map_or(0, |slice| slice.offset as usize),
                 size: file.size as usize,
@@ -89,11 +92,25 @@ impl Outputs {
 
     /// Whether an earlier attempt has written all of them.
     pub(super) fn are_written(&self, cipher: Cipher<'_>) -> bool {
-        let is_written = |directory: &Path, output: &Output| {
-            let content = self.volume.volume().read(&directory.join(&output.name), output.size as u64);
-            content.is_ok_and(|content| hex::encode(cipher.hash(&content)) == output.hash)
-        };
+        let is_written =
+            |directory: &Path, output: &Output| self.read_intact(&directory.join(&output.name), output, cipher).is_ok();
         self.directories.iter().all(|(path, outputs)| outputs.iter().all(|output| is_written(path, output)))
+    }
+
+    /// Writes them from the directory of the live data. It fails at the first that differs there.
+    pub(super) fn copy_from(&self, live: &Path, cipher: Cipher<'_>) -> Result<()> {
+        self.for_each(|directory, output| {
+            let content = self.read_intact(&live.join(&output.path), output, cipher)?;
+            directory.create(&output.name, ORDINARY)?.write_all(&content)
+        })
+    }
+
+    fn read_intact(&self, path: &Path, output: &Output, cipher: Cipher<'_>) -> io::Result<Vec<u8>> {
+        let content = self.volume.volume().read(path, output.size as u64)?;
+        if hex::encode(cipher.hash(&content)) != output.hash {
+            return Err(io::ErrorKind::InvalidData.into());
+        }
+        Ok(content)
     }
 
     /// Writes them from the content of their pack.

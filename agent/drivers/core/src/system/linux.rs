@@ -30,6 +30,12 @@ pub fn evict_from_cache(file: &File, offset: u64) -> Result<()> {
     rustix::fs::fadvise(file, offset, None, Advice::DontNeed)
 }
 
+/// Copies up to `length` bytes to the same offset in another file, and returns their number.
+pub(crate) fn copy_range(from: &File, to: &File, offset: u64, length: usize) -> Result<usize> {
+    let (mut read_at, mut write_at) = (offset, offset);
+    rustix::fs::copy_file_range(from, Some(&mut read_at), to, Some(&mut write_at), length)
+}
+
 pub(crate) fn stop_reading_ahead(file: &File) -> Result<()> {
     rustix::fs::fadvise(file, 0, None, Advice::Random)
 }

@@ -31,6 +31,10 @@ pub fn evict_from_cache(_file: &File, _offset: u64) -> Result<()> {
     Ok(())
 }
 
+pub(crate) fn copy_range(_from: &File, _to: &File, _offset: u64, _length: usize) -> Result<usize> {
+    Err(rustix::io::Errno::NOSYS)
+}
+
 pub(crate) fn stop_reading_ahead(_file: &File) -> Result<()> {
     Ok(())
 }

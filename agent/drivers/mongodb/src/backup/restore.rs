@@ -284,7 +284,7 @@ pub(super) async fn download(task: &Task<'_>, staging: &Staging<'_>) -> Result<O
     let manifest = repository.catalog(&backup).await?;
     let reader = Reader { repository: &repository, backup: &backup, host, meter: task.meter };
     let collections = Collections(&manifest.schema.objects);
-    match Salvage::of(task) {
+    match Salvage::of(task, &task.driver.files.data_dir) {
         Some(salvage) => salvage.download(reader, staging, &collections).await?,
         None => reader.download_all(volume, &staging.data()).await?,
     }

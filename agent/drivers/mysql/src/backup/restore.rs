@@ -218,7 +218,8 @@ pub(super) async fn download(task: &Task<'_>, staging: &Staging<'_>) -> Result<O
     if let Some(target) = work.log_target()? {
         relay = Some(archive::download(&repository, &backup, target, volume, &staging.path(RELAY), task.meter).await?);
     }
-    let order = download_files(task.driver, &repository, &backup, staging, task.meter, Salvage::of(task)).await?;
+    let salvage = Salvage::of(task, &task.driver.files.data_dir);
+    let order = download_files(task.driver, &repository, &backup, staging, task.meter, salvage).await?;
     Ok(Order { relay, part: Part::of(work), is_copy: task.run.task.is_of_another_cluster(), ..order })
 }
 

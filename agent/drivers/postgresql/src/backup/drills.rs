@@ -28,7 +28,7 @@ impl Drills for Postgresql {
     }
 
     async fn download(task: &Task<'_>, staging: &Staging<'_>) -> Result<()> {
-        let order = Order { wal: restore::download(task, staging).await?.wal, part: None, is_copy: false };
+        let order = Order { wal: restore::download(task, staging, &|_| false).await?.wal, part: None, is_copy: false };
         staging.save(ORDER, &order).map_err(io_failure("write to", &staging.directory()))
     }
 }

@@ -1,20 +1,21 @@
 //! Which databases a restore of a part loads, under which names, and what it replaces.
 
+use super::tables::Tables;
 use driver_core::backup::name_matches;
 use protocol::backup::BackupTask;
 use protocol::restore::Selection;
 use serde::{Deserialize, Serialize};
 
-/// Starts the name of a database that is loaded, but does not have its own name yet.
+/// Starts the name of a database or schema that is loaded, but does not have its own name yet.
 pub(crate) const STAGED: &str = "pilotmesh-staged-";
 /// Starts the name of a database that has been replaced, and is about to be dropped.
 pub(crate) const REPLACED: &str = "pilotmesh-replaced-";
 /// The databases that the server or the pilots need.
 const BUILT_IN: [&str; 3] = ["postgres", "template0", "template1"];
 /// PostgreSQL cuts a longer name, in bytes.
-const LONGEST_NAME: usize = 63;
+pub(super) const LONGEST_NAME: usize = 63;
 
-/// The databases that the user has named.
+/// The databases or tables that the user has named.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Part {
     only: Vec<String>,
@@ -22,7 +23,7 @@ pub(crate) struct Part {
     replaces: bool,
 }
 
-/// A database of the backup, and the name that it gets.
+/// A name, and the one that takes its place.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Move {
     pub(crate) from: String,
@@ -47,10 +48,18 @@ pub(crate) enum PartError {
     )]
     Missing(String),
     #[error(
-        "a schema or table is restored only with its database: restore a copy with `--only {0} --as {0}_restored`, and take \
-         what you need from there with `pg_dump` and `psql`"
+        "the backup has no table `{0}` at the restored time: write it as DATABASE.SCHEMA.TABLE, and a whole schema as \
+         DATABASE.SCHEMA.*. If it had been dropped by then, restore to an earlier time: `pilot backup drops` prints the command"
     )]
-    Inside(String),
+    MissingTable(String),
+    #[error("a restore takes either whole databases, or tables of one database: run one restore for each")]
+    Mixed,
+    #[error(
+        "`{0}` is no valid new name for that table: keep its database and schema, and use up to 63 bytes without a dot"
+    )]
+    BadTableName(String),
+    #[error("`{0}` exists: add `--replace`, or restore under another name with `--as`")]
+    TableExists(String),
     #[error(
         "the database `{0}` cannot be replaced while the cluster runs: restore a copy with `--as`, or the whole backup"
     )]
@@ -68,7 +77,7 @@ pub(crate) enum PartError {
     Pinned(String),
 }
 
-/// Whether a restore of a part has created this database for its own use.
+/// Whether a restore of a part has created this database or schema for its own use.
 pub(crate) fn is_leftover(name: &str) -> bool {
     let number = name.strip_prefix(STAGED).or_else(|| name.strip_prefix(REPLACED));
     number.is_some_and(|number| number.parse::<usize>().is_ok())
@@ -88,14 +97,29 @@ impl Part {
         Some(Self { only, rename, replaces: work.replaces() })
     }
 
-    /// What is loaded from a backup that has these databases.
+    /// Whether the user has named all of this database.
+    pub(crate) fn names_database(&self, name: &str) -> bool {
+        self.only.iter().any(|pattern| names(pattern, name))
+    }
+
+    /// The tables that are loaded from a backup that has these databases. `None` if the user has named no table.
+    pub(crate) fn tables(&self, saved: &[String]) -> Result<Option<Tables>, PartError> {
+        let inside: Vec<(&String, &str)> = self.only.iter().filter_map(|pattern| split(pattern, saved)).collect();
+        let Some(&(database, _)) = inside.first() else { return Ok(None) };
+        if inside.len() < self.only.len() || inside.iter().any(|(other, _)| *other != database) {
+            return Err(PartError::Mixed);
+        }
+        let patterns = inside.iter().map(|(_, rest)| (*rest).to_owned()).collect();
+        Ok(Some(Tables { database: database.clone(), patterns, rename: self.rename.clone(), replaces: self.replaces }))
+    }
+
+    /// The databases that are loaded otherwise.
     pub(crate) fn select(&self, saved: &[String]) -> Result<Vec<Move>, PartError> {
         let mut moves: Vec<Move> = Vec::new();
         for pattern in &self.only {
-            let is_named = |name: &&String| *name == pattern || (name_matches(pattern, name) && !is_reserved(name));
-            let named: Vec<&String> = saved.iter().filter(is_named).collect();
+            let named: Vec<&String> = saved.iter().filter(|name| names(pattern, name)).collect();
             if named.is_empty() {
-                return Err(not_found(pattern, saved));
+                return Err(PartError::Missing(pattern.clone()));
             }
             for from in named {
                 if moves.iter().all(|known| known.from != *from) {
@@ -133,11 +157,17 @@ impl Part {
     }
 }
 
-fn not_found(pattern: &str, saved: &[String]) -> PartError {
-    match saved.iter().find(|name| pattern.starts_with(&format!("{name}."))) {
-        Some(database) => PartError::Inside(database.clone()),
-        None => PartError::Missing(pattern.to_owned()),
+fn names(pattern: &str, database: &str) -> bool {
+    database == pattern || (name_matches(pattern, database) && !is_reserved(database))
+}
+
+/// The database and the rest of a pattern that names something inside one. A database's own name may have dots.
+fn split<'a>(pattern: &'a str, saved: &'a [String]) -> Option<(&'a String, &'a str)> {
+    if saved.iter().any(|database| names(pattern, database)) {
+        return None;
     }
+    let inside = |database: &'a String| Some((database, pattern.strip_prefix(database.as_str())?.strip_prefix('.')?));
+    saved.iter().filter_map(inside).max_by_key(|(database, _)| database.len())
 }
 
 #[cfg(test)]
@@ -170,8 +200,17 @@ mod tests {
     }
 
     #[test]
-    fn table_is_refused_with_its_database() {
-        assert_eq!(select(&["shop.public.items"]), Err(PartError::Inside("shop".to_owned())));
+    fn tables_are_of_one_database_whose_name_may_have_dots() {
+        let saved = ["shop", "shop.eu"].map(str::to_owned);
+        let tables = |only: &[&str]| {
+            let tables = part(Action::Restore, only).tables(&saved)?;
+            Ok(tables.map(|tables| format!("{}: {}", tables.database, tables.patterns.join(" "))))
+        };
+        assert_eq!(tables(&["shop.eu", "other.items"]), Ok(None));
+        assert_eq!(tables(&["shop.sales.*", "shop.items"]), Ok(Some("shop: sales.* items".to_owned())));
+        assert_eq!(tables(&["shop.eu.public.items"]), Ok(Some("shop.eu: public.items".to_owned())));
+        assert_eq!(tables(&["shop.items", "shop.eu"]), Err(PartError::Mixed));
+        assert_eq!(tables(&["shop.items", "shop.eu.items"]), Err(PartError::Mixed));
     }
 
     #[test]

@@ -2,15 +2,17 @@
 
 use super::description::Description;
 use super::files::{self, CONTROL, RESERVE, WAL};
-use super::handover::{LOADING, ORDER, Order, staging};
+use super::handover::{LOADING, ORDER, Order, PROGRESS, staging};
+use super::omitted::Omissions;
 use super::part::Part;
 use super::{Task, snapshot};
 use crate::Postgresql;
 use crate::archive::{self, Rebuilt};
 use driver_core::JobContext;
 use driver_core::backup::download::Reader;
+use driver_core::backup::format::File;
 use driver_core::backup::log::LogSource;
-use driver_core::backup::runner::{NO_REPLAY_NOTE, Restores, notes_of, run_task, staged_bytes};
+use driver_core::backup::runner::{NO_REPLAY_NOTE, Restores, notes_of, staged_bytes};
 use driver_core::backup::single::only_member;
 use driver_core::backup::staging::Staging;
 use driver_core::backup::{Backup, Meter, Repository, Result, Salvage, io_failure, note_replay, with_finding};
@@ -22,7 +24,7 @@ use protocol::reseed::Reseed;
 use protocol::restore::log_target::LogTarget;
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 /// The workspace entry with the [`Downloaded`]. A standby's copy has that of its backup.
 pub(super) const DOWNLOADED: &str = "downloaded";
@@ -30,6 +32,8 @@ pub(super) const DOWNLOADED: &str = "downloaded";
 const STAGED: &str = "staged";
 /// Replayed WAL is on the volume as segments, and as the data that they write.
 const COPIES_OF_WAL: u64 = 2;
+const PROGRESS_EVERY: Duration = Duration::from_millis(500);
+const TABLES_NOTE: &str = "which tables the backup has is known only after its download";
 const LATER_NOTE: &str = "which databases existed at that time is known only after the replay. If the result lacks a table, \
                           `pilot backup drops` finds an earlier time";
 
@@ -71,12 +75,15 @@ impl Restores for Postgresql {
             None => check_whole(task).await?,
             Some(_) if task.driver.settings.superuser.is_none() => {
                 return Err(Failure::permanent(
-                    "a restore of a database loads it as the superuser, but driver.yaml names no `superuser` Secret: add it, or \
+                    "a restore of a part loads it as the superuser, but driver.yaml names no `superuser` Secret: add it, or \
                      restore into a new cluster and copy the database with pg_dump",
                 ));
             }
             Some(_) if target.is_some() => {
                 vec![LATER_NOTE.to_owned()]
+            }
+            Some(part) if part.tables(&saved.databases).map_err(Failure::permanent)?.is_some() => {
+                vec![TABLES_NOTE.to_owned()]
             }
             Some(part) => {
                 let moves = part.select(&saved.databases).map_err(Failure::permanent)?;
@@ -98,19 +105,20 @@ impl Restores for Postgresql {
         let files = &task.driver.files;
         let staging = staging(files, Reseed::Restore);
         let path = staging.directory();
-        if let Some(_turn) = staging.begin_download(task.workspace()).await? {
-            let downloaded = download(task, &staging).await?;
-            task.workspace().save(DOWNLOADED, &downloaded)?;
-            let order =
-                Order { wal: downloaded.wal, part: part.clone(), is_copy: task.run.task.is_of_another_cluster() };
-            staging.save(ORDER, &order).map_err(io_failure("write to", &path))?;
-            task.driver.restored_users.hand_over(&staging)?;
-        } else if let BackupTask::Promote { .. } = task.run.task.work {
-            let order: Order = staging.load(ORDER).map_err(io_failure("read", &path))?;
-            let backup = staging.load(DOWNLOADED).map_err(io_failure("read", &path))?;
-            task.workspace().save(DOWNLOADED, &Downloaded { wal: order.wal, ..backup })?;
-        }
-        let result = with_finding(task.workspace(), run_task(task, "stage-restore").await);
+        let mut omissions = match &part {
+            Some(part) => omissions(task, part).await?,
+            None => None,
+        };
+        let result = loop {
+            let has_zeros = fetch(task, &staging, omissions.as_ref()).await?;
+            let result = prove(task, &staging, has_zeros).await;
+            let Some(omissions) = omissions.as_mut().filter(|_| result.is_err()) else { break result };
+            if !omissions.take_back(&staging)? {
+                break result;
+            }
+            tracing::info!("staging the backup again, with more of its files");
+        };
+        let result = with_finding(task.workspace(), result);
         note_replay(task, &result).await;
         let notes = result?;
         if part.is_none() {
@@ -201,6 +209,51 @@ impl Restores for Postgresql {
     }
 }
 
+/// `None` if the log is larger than the backup, so that a second replay could cost more than the files that are left out.
+async fn omissions(task: &Task<'_>, part: &Part) -> Result<Option<Omissions>> {
+    let repository = task.repository()?;
+    let backup = task.backup(&repository).await?;
+    if staged_bytes(task, &repository, &backup, 1).await? / 2 > backup.marker.summary().bytes {
+        return Ok(None);
+    }
+    Ok(Some(Omissions::new(part.clone(), Description::read(&repository, &backup).await?)))
+}
+
+/// Downloads what is not proven yet. Returns whether zeros stand for some of its files.
+async fn fetch(task: &Task<'_>, staging: &Staging<'_>, omissions: Option<&Omissions>) -> Result<bool> {
+    let path = staging.directory();
+    let Some(_turn) = staging.begin_download(task.workspace()).await? else {
+        if let BackupTask::Promote { .. } = task.run.task.work {
+            let order: Order = staging.load(ORDER).map_err(io_failure("read", &path))?;
+            let backup = staging.load(DOWNLOADED).map_err(io_failure("read", &path))?;
+            task.workspace().save(DOWNLOADED, &Downloaded { wal: order.wal, ..backup })?;
+        }
+        return Ok(false);
+    };
+    let leaves_out = |file: &File| omissions.is_some_and(|omissions| omissions.leaves_out(file));
+    let downloaded = download(task, staging, &leaves_out).await?;
+    task.workspace().save(DOWNLOADED, &downloaded)?;
+    let part = Part::of(&task.run.task.work);
+    let order = Order { wal: downloaded.wal, part, is_copy: task.run.task.is_of_another_cluster() };
+    staging.save(ORDER, &order).map_err(io_failure("write to", &path))?;
+    task.driver.restored_users.hand_over(staging)?;
+    omissions.map_or(Ok(false), |omissions| omissions.fill(task.driver.files.volume(), staging))
+}
+
+/// Has the database's container recover and prove the download, and adds what that loads to the progress.
+///
+/// The container keeps its program during an upgrade of the pilots. One that would not check the zeros refuses the flag.
+async fn prove(task: &Task<'_>, staging: &Staging<'_>, has_zeros: bool) -> Result<Vec<String>> {
+    let arguments: &[&str] = if has_zeros { &["stage-restore", "--with-zeros"] } else { &["stage-restore"] };
+    let (_, downloaded) = task.meter.progress();
+    let report = |_, _| {
+        if let Ok((done, total)) = staging.load::<(u64, u64)>(PROGRESS) {
+            task.meter.set(downloaded.saturating_add(done), downloaded.saturating_add(total));
+        }
+    };
+    task.meter.watch(PROGRESS_EVERY, report, in_container(task.driver, task.context, arguments)).await
+}
+
 /// Runs a task of `pilot postgresql` in the database's container, and returns its notes.
 pub(super) async fn in_container(
     driver: &Postgresql,
@@ -230,11 +283,16 @@ async fn check_whole(task: &Task<'_>) -> Result<Vec<String>> {
     in_container(task.driver, task.context, &arguments).await
 }
 
-pub(super) async fn download(task: &Task<'_>, staging: &Staging<'_>) -> Result<Downloaded> {
+pub(super) async fn download(
+    task: &Task<'_>,
+    staging: &Staging<'_>,
+    leaves_out: &dyn Fn(&File) -> bool,
+) -> Result<Downloaded> {
     let repository = task.repository()?;
     let backup = task.backup(&repository).await?;
     let target = task.run.task.work.log_target()?;
-    download_until(task.driver, &repository, &backup, target, staging, task.meter, Salvage::of(task)).await
+    let salvage = Salvage::of(task, &task.driver.files.data_dir).map(|salvage| salvage.without(leaves_out));
+    download_until(task.driver, &repository, &backup, target, staging, task.meter, salvage).await
 }
 
 pub(super) async fn download_until(

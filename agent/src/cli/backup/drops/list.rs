@@ -4,7 +4,7 @@ use super::{Message, describe_progress};
 use crate::cli::output::text::quiet;
 use crate::cli::output::{Done, Output, Reply, document, say};
 use anyhow::bail;
-use driver_core::backup::drops::{Finding, Gap, Loss, Object, Recovery, Verb};
+use driver_core::backup::drops::{Finding, Gap, Loss, Object, Recovery, Verb, is_selectable};
 use policies::job::backup::mark::format_mark;
 use policies::job::backup::time;
 use protocol::backup::Failure;
@@ -166,7 +166,7 @@ fn describe(loss: &Loss, command: Option<&str>) -> String {
     };
     let mut lines = vec![format!("{}  {verb} {}", time::format(loss.time), listed(&loss.objects, SHOWN))];
     if !loss.dependents.is_empty() {
-        lines.push(format!("  dropped too, and not in a dump of the tables: {}", listed(&loss.dependents, usize::MAX)));
+        lines.push(format!("  dropped too: {}", listed(&loss.dependents, usize::MAX)));
     }
     lines.push(format!(
         "  {}",
@@ -189,13 +189,11 @@ fn listed(objects: &[Object], most: usize) -> String {
 
 /// The flags that bring the objects back. A name that `--only` cannot take needs the whole backup, and so an approval.
 fn flags(recovery: Option<&Recovery>) -> String {
-    let is_selectable =
-        |name: &String| !name.contains(|c: char| c.is_whitespace() || c.is_control() || "*,".contains(c));
     match recovery {
         Some(Recovery::Copy(name)) if is_selectable(name) => {
             format!("--only={} --as={}", quoted(name), quoted(&format!("{name}_before")))
         }
-        Some(Recovery::InPlace(names)) if names.iter().all(is_selectable) => {
+        Some(Recovery::InPlace(names)) if names.iter().all(|name| is_selectable(name)) => {
             if names.iter().map(|name| name.len() + 3).sum::<usize>() <= LONGEST_SELECTION {
                 return format!("--only={}", quoted(&names.join(",")));
             }

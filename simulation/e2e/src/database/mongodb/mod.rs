@@ -46,6 +46,7 @@ pub(crate) fn suites() -> Vec<Suite> {
         Mongodb.top(1),
         Mongodb.slow_replicas(),
         Mongodb.damaged_file(),
+        Mongodb.cheap_restores(),
         Mongodb.drivers("real MongoDB: a user's Secret in Python, Node.js, Java and Go drivers"),
         Mongodb.restored_users(),
         Mongodb.import(

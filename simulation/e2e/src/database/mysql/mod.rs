@@ -36,6 +36,7 @@ pub(crate) fn suites() -> Vec<Suite> {
         Mysql.top(1),
         Mysql.slow_replicas(),
         Mysql.damaged_file(),
+        Mysql.cheap_restores(),
         Mysql.drivers("real MySQL: a user's Secret in Python, Node.js, Java and Go drivers"),
         Mysql.restored_users(),
         Mysql.import(

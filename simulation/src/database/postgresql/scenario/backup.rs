@@ -80,7 +80,7 @@ pub(super) async fn database_is_restored_alone(stage: &mut Stage) -> Result<(), 
     let before = stage.seen();
     let starts = Starts::read(stage).await?;
     let message = refusal(stage, &format!("restore latest --only {APPLICATION_DATABASE}.orders")).await?;
-    must(message.contains("--as"), format!("the refusal of a table names no other way: {message}"))?;
+    must(message.contains("--as"), format!("the refusal of an existing table names no other way: {message}"))?;
 
     let begun = Instant::now();
     backup(stage, &format!("restore latest --only {APPLICATION_DATABASE} --as earlier")).await?;

@@ -1,14 +1,13 @@
 //! Dropped and truncated tables are found in the WAL by their names, and come back.
 
 use super::{Postgres, primary};
-use crate::database::postgresql::plain::run_client;
 use crate::database::postgresql::sql::Target;
 use crate::scenario::sandbox::backup::backup;
 use crate::scenario::sandbox::voters::drops::{
     AFTER, BEFORE, cluster_returns_to_before, late_target_is_explained, listed, run_printed,
 };
 use crate::scenario::sandbox::voters::{Inspector, admin, contacts};
-use crate::scenario::sandbox::{Stage, StoryError, failed};
+use crate::scenario::sandbox::{Stage, StoryError};
 
 /// The backup has these names.
 const SCHEMA: [&str; 4] = [
@@ -91,23 +90,12 @@ pub(super) async fn are_listed_and_undone(stage: &mut Stage) -> Result<(), Story
     late_target_is_explained(stage, &orders, "--only store --as too_late").await?;
 
     run_printed(stage, &orders).await?;
-    database(stage, "store_before")?.client().must_return("SELECT count(*) FROM items", "2").await?;
-    copy_orders_back(stage).await?;
-    store.must_return("SELECT count(*) FROM sales.orders", "1000").await?;
+    store.must_return("SELECT count(*) FROM sales.open", "1000").await?;
+    store.must_return("SELECT count(*) FROM items", "3").await?;
+    store.must_return("SELECT convalidated::text FROM pg_constraint WHERE conname = 'of_order'", "true").await?;
 
     run_printed(stage, &later).await?;
     database(stage, "later")?.client().must_return("SELECT id FROM b", "7").await?;
     cluster_returns_to_before::<Postgres>(stage, &later).await?;
     database(stage, "later")?.client().must_return("SELECT id FROM b", "7").await
-}
-
-/// The manual's recipe for one table.
-async fn copy_orders_back(stage: &Stage) -> Result<(), StoryError> {
-    let copy = database(stage, "store_before")?;
-    let dump = run_client(&stage.sandbox, "pg_dump", &["--table-and-children", "sales.orders"], &copy).await?;
-    let path = stage.sandbox.options().layout.root().join("orders.sql");
-    std::fs::write(&path, dump).map_err(failed)?;
-    let file = format!("--file={}", path.display());
-    let arguments = ["--no-psqlrc", "--set=ON_ERROR_STOP=1", "--single-transaction", file.as_str()];
-    run_client(&stage.sandbox, "psql", &arguments, &database(stage, "store")?).await.map(drop)
 }

@@ -6,6 +6,7 @@
 use super::page;
 use super::record::{Fields, Id};
 use super::row::{Row, Table};
+use crate::backup::part::is_leftover;
 use driver_core::backup::drops::Object;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -87,7 +88,7 @@ impl Catalog {
         let is_kept = match table {
             Table::Class => self.add_relation(id, &row),
             Table::Constraint => row.is_foreign_key(),
-            Table::Database | Table::Namespace => true,
+            Table::Database | Table::Inherits | Table::Namespace => true,
         };
         if !is_kept {
             return;
@@ -139,7 +140,17 @@ impl Catalog {
 
     pub(super) fn forget_relation(&mut self, id: Id) {
         self.current.remove(&(id, Table::Class));
+        self.forget_parent(id);
         self.minor.remove(&id);
+    }
+
+    pub(super) fn forget_parent(&mut self, child: Id) {
+        self.current.remove(&(child, Table::Inherits));
+    }
+
+    /// The table that this one is a partition or a child of.
+    pub(super) fn parent(&self, child: Id) -> Option<Id> {
+        self.current.get(&(child, Table::Inherits)).map(|row| Id { number: row.parent(), ..child })
     }
 
     pub(super) fn forget_file(&mut self, file: Id) {
@@ -173,7 +184,7 @@ impl Catalog {
         self.current.get(&(Id { database: 0, number }, Table::Database)).map(Row::name)
     }
 
-    /// A relation as users know it. `None` for a minor one. An unknown one is named by its OID, so that no drop is hidden.
+    /// A relation as users know it. `None` for a minor or staged one. An unknown one is named by its OID, so that no drop is hidden.
     pub(super) fn relation(&self, id: Id) -> Option<Object> {
         if self.minor.contains(&id) {
             return None;
@@ -187,6 +198,9 @@ impl Catalog {
             None if row.schema() == PUBLIC_SCHEMA => "public".to_owned(),
             None => by_oid(row.schema()),
         };
+        if is_leftover(&schema) {
+            return None;
+        }
         Some(Object::new(row.relation_kind()?, format!("{database}.{schema}.{}", row.name())))
     }
 }

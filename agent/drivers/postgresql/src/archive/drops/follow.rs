@@ -7,7 +7,7 @@ use super::row::{PARTITION, Row, TABLE, Table};
 use super::split::Visitor;
 use crate::archive::records::{TRANSACTION_MANAGER, XLOG_MANAGER, field};
 use crate::backup::part::is_leftover;
-use driver_core::backup::drops::{Loss, Object, Recovery, Verb};
+use driver_core::backup::drops::{Loss, Object, Recovery, Verb, is_selectable};
 use driver_core::backup::log::Point;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -34,11 +34,14 @@ const SHARES_PREFIX: u8 = 1 << 5;
 const SHARES_SUFFIX: u8 = 1 << 6;
 /// The bytes of a tuple's header that are not logged as they are.
 const TUPLE_HEADER: usize = 23;
+/// The bytes of a table's name that leave room for the ending of its copy.
+const LONGEST_COPIED: usize = 56;
 
 /// What a running transaction or subtransaction has done.
 enum Change {
     Created(Id),
     Truncated(Id),
+    Detached(Id),
     DroppedKey { table: Id, name: String },
 }
 
@@ -155,6 +158,9 @@ impl Follower {
                     let change = Change::DroppedKey { table: id(key.constrained_table()), name: key.name() };
                     self.running.entry(transaction).or_default().push(change);
                 }
+                (Table::Inherits, Some(link)) => {
+                    self.running.entry(transaction).or_default().push(Change::Detached(id(link.oid())));
+                }
                 // Before 15.4, the server does not mark the database first.
                 (Table::Database, Some(row)) if !row.is_invalid_database() => self.drop_database(&row),
                 (_, _) => {}
@@ -200,25 +206,31 @@ impl Follower {
         let mut created = BTreeSet::new();
         let mut truncated = BTreeSet::new();
         let mut keys = Vec::new();
+        let mut detached = BTreeSet::new();
         for change in changes {
             match change {
                 Change::Created(id) => _ = created.insert(id),
                 Change::Truncated(id) => _ = truncated.insert(id),
+                Change::Detached(id) => _ = detached.insert(id),
                 Change::DroppedKey { table, .. } if dropped.contains(&table) => {}
                 Change::DroppedKey { table, name } => keys.extend(self.foreign_key(table, &name)),
             }
         }
         // No restore has what the transaction itself has created.
         truncated.retain(|id| !created.contains(id) && !dropped.contains(id));
-        self.report(Verb::Truncate, &truncated, Vec::new());
-        self.report(Verb::Drop, &(dropped - &created), keys);
+        self.report(Verb::Truncate, &truncated, &truncated, Vec::new());
+        self.report(Verb::Drop, &(dropped - &created), &detached, keys);
+        for child in detached {
+            self.catalog.forget_parent(child);
+        }
     }
 
     fn foreign_key(&self, table: Id, name: &str) -> Option<Object> {
         Some(Object::new("foreign key", format!("{}.{name}", self.catalog.relation(table)?.name)))
     }
 
-    fn report(&mut self, verb: Verb, relations: &BTreeSet<Id>, keys: Vec<Object>) {
+    /// Only those in `attached` may have had a parent until now.
+    fn report(&mut self, verb: Verb, relations: &BTreeSet<Id>, attached: &BTreeSet<Id>, keys: Vec<Object>) {
         let mut objects: Vec<Object> = relations.iter().filter_map(|id| self.catalog.relation(*id)).collect();
         let database = relations.first().and_then(|id| self.catalog.database_name(id.database));
         if objects.is_empty() || database.as_deref().is_some_and(is_leftover) {
@@ -231,7 +243,27 @@ impl Follower {
             (dependents, objects) = objects.into_iter().partition(is_view);
             dependents.extend(keys);
         }
-        self.found.push(Loss { dependents, ..Loss::at(self.point, verb, objects, database.map(Recovery::Copy)) });
+        let has_parent = |id: &&Id| self.catalog.parent(**id).is_some_and(|parent| relations.contains(&parent));
+        let children: BTreeSet<Id> = attached.iter().filter(has_parent).copied().collect();
+        let recovery = self.recovery(verb, &(relations - &children), &dependents).or(database.map(Recovery::Copy));
+        self.found.push(Loss { dependents, ..Loss::at(self.point, verb, objects, recovery) });
+    }
+
+    /// The tables to restore. Each brings its partitions and views. `None` if only a copy of their database has them all.
+    fn recovery(&self, verb: Verb, roots: &BTreeSet<Id>, dependents: &[Object]) -> Option<Recovery> {
+        let roots = roots.iter().filter_map(|id| self.catalog.relation(*id)).filter(|root| !dependents.contains(root));
+        let names: Vec<String> = roots.map(|root| root.name).collect();
+        // A name that is not UTF-8 is shown with escapes.
+        if !names.iter().all(|name| is_selectable(name) && !name.contains('\\')) {
+            return None;
+        }
+        match (verb, names.as_slice()) {
+            (Verb::Drop, [_, ..]) => Some(Recovery::InPlace(names)),
+            (Verb::Truncate, [name]) if name.rsplit('.').next()?.len() <= LONGEST_COPIED => {
+                Some(Recovery::Copy(name.clone()))
+            }
+            (_, _) => None,
+        }
     }
 }
 

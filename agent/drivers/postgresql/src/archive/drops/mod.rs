@@ -92,7 +92,7 @@ impl Scanner for WalScanner {
         repository.visit_files(backup, |path| path.ends_with(FILE_MAP), add_map).await?;
         // The maps name the files of the first two, and `pg_class` those of the others.
         self.read_tables(repository, backup, &[Table::Class, Table::Database]).await?;
-        self.read_tables(repository, backup, &[Table::Constraint, Table::Namespace]).await?;
+        self.read_tables(repository, backup, &[Table::Constraint, Table::Inherits, Table::Namespace]).await?;
         self.read_own_wal(repository, backup).await
     }
 

@@ -20,6 +20,7 @@ pub(super) enum Table {
     Class,
     Database,
     Constraint,
+    Inherits,
     Namespace,
 }
 
@@ -30,6 +31,7 @@ impl Table {
             1259 => Some(Self::Class),
             1262 => Some(Self::Database),
             2606 => Some(Self::Constraint),
+            2611 => Some(Self::Inherits),
             2615 => Some(Self::Namespace),
             _ => None,
         }
@@ -112,6 +114,11 @@ impl Row {
     /// Whether this row of `pg_constraint` is a foreign key, and not a partition's copy of one.
     pub(super) fn is_foreign_key(&self) -> bool {
         self.bytes[72] == b'f' && self.number(self.shifted(88)) == 0
+    }
+
+    /// `pg_inherits.inhparent`. The child has the place of the OID.
+    pub(super) fn parent(&self) -> u32 {
+        self.number(4)
     }
 
     /// `pg_constraint.conrelid`.

@@ -9,7 +9,7 @@ use crate::container::binaries::Binaries;
 use crate::container::config::Config;
 use crate::dialect;
 use crate::launch::Launch;
-use crate::sql::{Connection, Endpoint, Login, UNLIMITED};
+use crate::sql::{Connection, Endpoint, Login, SqlError, UNLIMITED, session_options};
 use bootstrap::database::postgresql::PORT;
 use driver_core::credentials::Credentials;
 use std::net::{IpAddr, SocketAddr};
@@ -20,7 +20,7 @@ const DATABASES: &str = "SELECT oid, datname, datistemplate OR EXISTS (SELECT FR
                          OR EXISTS (SELECT FROM pg_prepared_xacts WHERE database = d.datname) FROM pg_database d";
 
 /// The way to the primary.
-pub(super) struct Primary<'a> {
+pub(crate) struct Primary<'a> {
     launch: &'a Launch,
     address: IpAddr,
     superuser: Credentials,
@@ -39,10 +39,10 @@ impl<'a> Primary<'a> {
 
     /// A session for the statements about whole databases.
     pub(super) async fn connect(&self) -> Result<Connection, TaskError> {
-        self.connect_to(DATABASE).await
+        Ok(self.connect_to(DATABASE).await?)
     }
 
-    pub(super) async fn connect_to(&self, database: &str) -> Result<Connection, TaskError> {
+    pub(super) async fn connect_to(&self, database: &str) -> Result<Connection, SqlError> {
         let address = SocketAddr::new(self.address, PORT);
         let endpoint = Endpoint::Tcp { address, tls: self.launch.access.peer_tls() };
         let password = Some(self.superuser.password.as_str());
@@ -53,14 +53,17 @@ impl<'a> Primary<'a> {
         Ok(session)
     }
 
-    /// `pg_restore`, which creates the database of the archive on its standard input.
-    pub(super) fn restore_command(&self, binaries: &Binaries) -> Result<Command, TaskError> {
+    /// `pg_restore`, which connects to this database, and reads an archive from its standard input.
+    pub(super) fn restore_command(&self, binaries: &Binaries, database: &str) -> Result<Command, TaskError> {
         // Of two values for a keyword, the later counts.
-        let user = self.superuser.username.replace('\\', "\\\\").replace('\'', "\\'");
-        let conninfo = format!("{} user='{user}'", Config::new(self.launch)?.conninfo(self.address));
+        let escaped = |value: &str| value.replace('\\', "\\\\").replace('\'', "\\'");
+        let (user, database) = (escaped(&self.superuser.username), escaped(database));
+        let conninfo =
+            format!("{} user='{user}' dbname='{database}'", Config::new(self.launch)?.conninfo(self.address));
         let mut command = binaries.command("pg_restore");
-        command.args(["--create", "--exit-on-error", "--no-tablespaces", "--no-password", "--dbname"]).arg(conninfo);
+        command.args(["--no-tablespaces", "--no-password", "--dbname"]).arg(conninfo);
         command.env("PGPASSWORD", &self.superuser.password);
+        command.env("PGOPTIONS", dialect::login_options(binaries.major, &session_options(true)));
         Ok(command)
     }
 }

@@ -1,7 +1,8 @@
 //! Copies databases from the private server into the live cluster, under names that no client uses.
 
+use super::files::{EVERYTHING, Zeros};
 use super::live::{self, Primary};
-use super::{explained, imports, jobs, refused, search_path, switch, whole};
+use super::{constraints, explained, imports, jobs, progress, refused, search_path, switch, tables, whole};
 use crate::access::DATABASE;
 use crate::backup::files::RESERVE;
 use crate::backup::handover::{LOADING, Loaded, Proof};
@@ -10,7 +11,7 @@ use crate::container::private::PrivateServer;
 use crate::container::{TaskError, failed};
 use crate::dialect;
 use crate::launch::Launch;
-use crate::sql::{Connection, SqlError, identifier, literal, name_column, session_options};
+use crate::sql::{Connection, Row, SqlError, identifier, literal, name_column, session_options};
 use driver_core::backup::notes::about;
 use driver_core::backup::require_space;
 use driver_core::backup::staging::Staging;
@@ -25,8 +26,8 @@ const DATABASES: &str = "SELECT datname FROM pg_database WHERE datname <> 'templ
 const NOT_COPIED: &str = concat!(
     "SELECT ",
     name_column!("oid::regclass"),
-    ", relkind = 'm' FROM pg_class \
-     WHERE (relkind = 'm' AND relispopulated) OR (relkind = 'r' AND relpersistence = 'u') ORDER BY oid"
+    ", relkind = 'm' FROM pg_class c \
+     WHERE (relkind = 'm' AND relispopulated OR relkind = 'r' AND relpersistence = 'u')"
 );
 /// The tables whose rows `pg_dump` copies in full. With `pg_catalog` alone in the search path, their names are qualified.
 const TABLES: &str = concat!(
@@ -39,46 +40,79 @@ const TABLES: &str = concat!(
 const COPIES: u64 = 2;
 const LONGEST_ERROR: usize = 250;
 
-/// Loads the databases that `part` names, and compares them with the backup's.
+/// Loads the databases or tables that `part` names, and compares them with the backup's.
 pub(super) async fn part(
     launch: &Launch,
     staging: &Staging<'_>,
     server: &PrivateServer,
     part: &Part,
+    zeros: &Zeros<'_>,
 ) -> Result<Proof, TaskError> {
     let saved: Vec<String> = server.client.rows(DATABASES).await?.iter().map(|row| row.text(0).to_owned()).collect();
+    if let Some(tables) = part.tables(&saved).map_err(refused)? {
+        return Box::pin(tables::stage(launch, staging, server, &tables, zeros)).await;
+    }
     let moves = part.select(&saved).map_err(refused)?;
-    require_none_dropped(&moves, &whole::half_dropped(&server.client).await?)?;
+    open(server, &moves).await?;
     let mut notes = Vec::from_iter(imports::allow_part(server, &moves).await?);
     let primary = Primary::find(launch).await?;
     let session = primary.connect().await?;
     notes.extend(switch::describe(&session, part, &moves).await?);
+    for Move { from, .. } in &moves {
+        zeros.require_none(server, from, EVERYTHING).await?;
+    }
     let names: Vec<String> = moves.iter().map(|one| literal(&one.from)).collect();
     let chosen = format!("FROM pg_database WHERE datname IN ({})", names.join(", "));
     let size = server.client.row(&format!("SELECT sum(pg_database_size(oid)) {chosen}")).await?.number::<u64>(0);
-    let needed = size.unwrap_or_default().saturating_mul(COPIES).saturating_add(RESERVE);
-    require_space(&launch.files.root, needed).map_err(refused)?;
+    let size = size.unwrap_or_default();
+    require_room(launch, size)?;
     let subscriptions = format!("SELECT subname FROM pg_subscription WHERE subdbid IN (SELECT oid {chosen})");
     let subscriptions = server.client.rows(&subscriptions).await?;
     notes.extend(about("leaves out the subscriptions", subscriptions.iter().map(|row| row.text(0).escape_debug())));
-    notes.extend(whole::roll_back_prepared(server).await?);
+    notes.extend(whole::roll_back_prepared(server, |name| moves.iter().any(|one| one.from == name)).await?);
     notes.extend(super::declared_users::enforce_in_part(launch, staging, server, &moves).await?);
 
     staging.save(LOADING, &true).map_err(failed("write to", &staging.directory()))?;
     switch::drop_leftovers(&session).await?;
     let mut loaded = Vec::new();
-    let mut not_copied = Vec::new();
+    let mut without_rows = Vec::new();
+    let so_far = format!("SELECT sum(pg_database_size(oid)) FROM pg_database WHERE starts_with(datname, '{STAGED}')");
     for (number, names) in moves.into_iter().enumerate() {
         let staged = format!("{STAGED}{number}");
-        let oid = load(server, &primary, &session, &names, &staged, &mut notes).await?;
-        not_copied.extend(server.connect(&staged).await?.rows(NOT_COPIED).await?);
+        let loading = load(server, &primary, &session, &names, &staged, &mut notes);
+        let oid = progress::watch(staging, primary.connect().await?, &so_far, size, loading).await?;
+        without_rows.extend(not_copied_rows(&server.connect(&staged).await?, EVERYTHING).await?);
         loaded.push(Loaded { names, oid });
     }
-    let views = not_copied.iter().filter(|row| row.flag(1)).map(|row| row.name(0));
-    notes.extend(about("these materialized views are computed again, and may differ from the backup's:", views));
-    let unlogged = not_copied.iter().filter(|row| !row.flag(1)).map(|row| row.name(0));
-    notes.extend(about("these unlogged tables are empty:", unlogged));
-    Ok(Proof { loaded, notes })
+    notes.extend(not_copied(&without_rows));
+    Ok(Proof { loaded, notes, tables: None })
+}
+
+/// Lets these databases of the private server take connections.
+pub(super) async fn open(server: &PrivateServer, moves: &[Move]) -> Result<(), TaskError> {
+    require_none_dropped(moves, &whole::half_dropped(&server.client).await?)?;
+    for Move { from, .. } in moves {
+        server.client.execute(&format!("ALTER DATABASE {} ALLOW_CONNECTIONS true", identifier(from))).await?;
+    }
+    Ok(())
+}
+
+/// Fails unless this member can take a load of so many bytes.
+pub(super) fn require_room(launch: &Launch, bytes: u64) -> Result<(), TaskError> {
+    require_space(&launch.files.root, bytes.saturating_mul(COPIES).saturating_add(RESERVE)).map_err(refused)
+}
+
+/// The rows for [`not_copied`], of the relations `c` that meet the condition.
+pub(super) async fn not_copied_rows(saved: &Connection, condition: &str) -> Result<Vec<Row>, SqlError> {
+    saved.rows(&format!("{NOT_COPIED} AND {condition} ORDER BY oid")).await
+}
+
+/// The notes about the relations whose rows a load does not bring back.
+pub(super) fn not_copied(rows: &[Row]) -> Vec<String> {
+    let views = rows.iter().filter(|row| row.flag(1)).map(|row| row.name(0));
+    let views = about("these materialized views are computed again, and may differ from the backup's:", views);
+    let unlogged = rows.iter().filter(|row| !row.flag(1)).map(|row| row.name(0));
+    views.into_iter().chain(about("these unlogged tables are empty:", unlogged)).collect()
 }
 
 /// A `DROP DATABASE` makes its database unusable well before it commits.
@@ -104,29 +138,33 @@ async fn load(
     let renamed = rename(&server.client, from, staged).await;
     renamed.map_err(|error| explained(error, &format!("cannot open {from:?} in the backup"), "restore all of it"))?;
     notes.extend(jobs::leave_out(&server.connect(staged).await?, names).await?);
-    let mut failure = pipe(server, primary, staged).await?;
+    let saved = server.connect(staged).await?;
     let mut pinned = Vec::new();
-    if failure.as_ref().is_some_and(|error| error.contains("does not exist")) {
-        pinned = search_path::pin(&server.connect(staged).await?).await?;
-    }
-    if !pinned.is_empty() {
-        tracing::info!(from, "loading the database again, with a search_path for its functions");
+    let mut relaxed = Vec::new();
+    while let Some(error) = pipe(server, primary, staged).await? {
+        let remedies = pinned.len() + relaxed.len();
+        if error.contains("does not exist") {
+            pinned.extend(search_path::pin(&saved).await?);
+        } else if error.contains("violate") {
+            relaxed.extend(constraints::relax(&saved, EVERYTHING).await?);
+        }
+        if pinned.len() + relaxed.len() == remedies {
+            // After a failover, another attempt may succeed.
+            session.execute("SELECT 1").await?;
+            let error = withhold(error);
+            return Err(refused(format!(
+                "cannot load the database {from:?} ({error}): if it lacks a role or an extension, create that. Otherwise \
+                 restore only the tables that you need, or the whole backup into a new cluster"
+            )));
+        }
+        tracing::info!(from, functions = pinned.len(), constraints = relaxed.len(), "loading the database again");
         session.execute(&format!("DROP DATABASE IF EXISTS {} WITH (FORCE)", identifier(staged))).await?;
-        failure = pipe(server, primary, staged).await?;
-    }
-    if let Some(error) = failure {
-        // After a failover, another attempt may succeed.
-        session.execute("SELECT 1").await?;
-        let error = withhold(error);
-        return Err(refused(format!(
-            "cannot load the database {from:?} ({error}): if it lacks a role or an extension, create that. Otherwise \
-             restore the whole backup into a new cluster"
-        )));
     }
     let loaded = primary.connect_to(staged).await?;
+    notes.extend(constraints::validate(&loaded, &relaxed).await?);
     search_path::unpin(&loaded, &pinned).await?;
     notes.extend(about("rows were loaded with the search_path of the database's owner for", pinned.iter()));
-    compare(&server.connect(staged).await?, &loaded, from).await?;
+    compare(&saved, &loaded, from, EVERYTHING).await?;
     tracing::info!(from, staged, took = ?started.elapsed(), "loaded a database");
     let databases = live::databases(session).await?;
     let found = databases.iter().find(|database| database.name == staged);
@@ -144,25 +182,33 @@ async fn rename(saved: &Connection, from: &str, to: &str) -> Result<(), SqlError
     } else {
         saved.execute(&format!("ALTER DATABASE {} RENAME TO {to}", identifier(from))).await?;
     }
-    saved.execute(&format!("ALTER DATABASE {to} ALLOW_CONNECTIONS true IS_TEMPLATE false")).await
+    saved.execute(&format!("ALTER DATABASE {to} IS_TEMPLATE false")).await
 }
 
 /// Runs `pg_dump | pg_restore`, and returns the error of the one that has failed first.
 async fn pipe(server: &PrivateServer, primary: &Primary<'_>, database: &str) -> Result<Option<String>, TaskError> {
-    let options = dialect::tool_options(server.binaries.major, &session_options(true));
+    let mut dump = dump_command(server, database).await?;
+    dump.arg("--create");
+    let mut command = primary.restore_command(&server.binaries, DATABASE)?;
+    command.args(["--create", "--exit-on-error"]);
+    run_pipe(dump, command).await
+}
+
+/// `pg_dump` for a database of the private server.
+pub(super) async fn dump_command(server: &PrivateServer, database: &str) -> Result<Command, SqlError> {
     let query = format!("SELECT pg_encoding_to_char(encoding) FROM pg_database WHERE datname = {}", literal(database));
     let encoding = server.client.row(&query).await?;
     let mut dump = server.tool("pg_dump");
     // A default of the user's could be unable to represent the rows.
     dump.arg(format!("--encoding={}", encoding.text(0)));
-    dump.env("PGOPTIONS", &options);
-    dump.args(["--format=custom", "--compress=0", "--create", "--no-subscriptions", "--dbname", database]);
-    let mut command = primary.restore_command(&server.binaries)?;
-    command.env("PGOPTIONS", &options);
-    run_pipe(dump, command).await
+    dump.env("PGOPTIONS", dialect::tool_options(server.binaries.major, &session_options(true)));
+    // As an argument, a name with `=` would be read as a connection string.
+    dump.env("PGDATABASE", database);
+    dump.args(["--format=custom", "--compress=0", "--no-subscriptions"]);
+    Ok(dump)
 }
 
-/// The same for given commands.
+/// As [`pipe`], for given commands.
 pub(crate) async fn run_pipe(mut dump: Command, mut command: Command) -> Result<Option<String>, TaskError> {
     let cannot_run = |name: &str| failed("run", Path::new(name));
     let mut dump = dump.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().map_err(cannot_run("pg_dump"))?;
@@ -198,9 +244,14 @@ pub(crate) fn first_error(output: &Output) -> String {
     }
 }
 
-/// Checks that every table has as many rows as in the backup.
-async fn compare(saved: &Connection, loaded: &Connection, database: &str) -> Result<(), TaskError> {
-    for table in saved.rows(TABLES).await? {
+/// Checks that every table `c` that meets the condition has as many rows as in the backup.
+pub(super) async fn compare(
+    saved: &Connection,
+    loaded: &Connection,
+    database: &str,
+    condition: &str,
+) -> Result<(), TaskError> {
+    for table in saved.rows(&format!("{TABLES} AND {condition}")).await? {
         let table = table.name(0);
         let count = table.query("SELECT count(*) FROM ONLY ", "");
         let (expected, found) = tokio::try_join!(saved.row(&count), loaded.row(&count))?;

@@ -1,17 +1,21 @@
 //! The tasks of a restore and of a recovery. Each works on staged data in a private server, or on the live cluster.
 
+mod constraints;
 mod declared_users;
 mod drill;
+mod files;
 mod imports;
 mod integrity;
 mod jobs;
 mod live;
 pub(crate) mod load;
+mod progress;
 mod replay;
 mod search_path;
 mod standby;
 mod survivor;
 mod switch;
+mod tables;
 pub(crate) mod whole;
 
 use super::{TaskError, failed, refused};
@@ -49,14 +53,18 @@ pub(crate) enum BackupTask {
         request: String,
     },
     /// Recover and prove the downloaded backup.
-    StageRestore,
-    /// Check that the staged databases can take their names.
+    StageRestore {
+        /// Zeros stand for some of its files.
+        #[arg(long)]
+        with_zeros: bool,
+    },
+    /// Check that the staged databases or tables can take their names.
     CheckPart,
-    /// Give the staged databases their names.
+    /// Give them their names.
     SwitchPart,
-    /// Check that the restored databases have their names.
+    /// Check that they have their names.
     ConfirmPart,
-    /// Drop the staged and replaced databases that are left.
+    /// Drop what is left of the staged and the replaced ones.
     UnstagePart,
     /// Check that a drill's server fits into the container.
     PlanDrill,
@@ -104,12 +112,12 @@ impl BackupTask {
         match self {
             Self::CheckWhole { replace } => whole::check_replaceable(launch, replace).await,
             Self::PlanPart { request } => switch::plan(launch, &request).await,
-            Self::StageRestore => stage(launch, &staging).await,
+            Self::StageRestore { with_zeros } => stage(launch, &staging, with_zeros).await,
             Self::Standby { .. } => Ok(Vec::new()),
             Self::PlanDrill => drill::plan().map(|()| Vec::new()),
             Self::Drill => drill::run(launch).await.map(|()| Vec::new()),
             Self::CheckPart => switch::check(launch, &staging).await.map(|()| Vec::new()),
-            Self::SwitchPart => switch::switch(launch, &staging).await.map(|()| Vec::new()),
+            Self::SwitchPart => switch::switch(launch, &staging).await,
             Self::ConfirmPart => switch::confirm(launch, &staging).await.map(|()| Vec::new()),
             Self::UnstagePart => switch::unstage(launch, &staging).await.map(|()| Vec::new()),
             Self::StageRecovery { timeline, lsn, required } => {
@@ -122,13 +130,16 @@ impl BackupTask {
 
 /// A login is also denied during a failover, while no member admits clients.
 fn may_pass(error: &TaskError) -> bool {
-    let TaskError::Sql(error) = error else { return false };
+    matches!(error, TaskError::Sql(error) if is_passing(error))
+}
+
+fn is_passing(error: &SqlError) -> bool {
     error.code().is_none_or(|code| PASSING.contains(&code))
 }
 
 /// Adds a statement's purpose to its error, and a remedy if the server refuses it.
 fn explained(error: SqlError, problem: &str, remedy: &str) -> TaskError {
-    if error.code().is_none_or(|code| PASSING.contains(&code)) {
+    if is_passing(&error) {
         return error.into();
     }
     refused(format!("{problem} ({error}): {remedy}"))
@@ -140,7 +151,7 @@ fn corrupt(error: SqlError, problem: &str, remedy: &str) -> TaskError {
     if may_pass(&error) { error } else { bad_data(error).into() }
 }
 
-async fn stage(launch: &Launch, staging: &Staging<'_>) -> Result<Vec<String>, TaskError> {
+async fn stage(launch: &Launch, staging: &Staging<'_>, has_zeros: bool) -> Result<Vec<String>, TaskError> {
     let path = staging.directory();
     if staging.has(PROOF).map_err(failed("inspect", &path))? {
         return Ok(staging.load::<Proof>(PROOF).map_err(failed("read the proof in", &path))?.notes);
@@ -151,7 +162,7 @@ async fn stage(launch: &Launch, staging: &Staging<'_>) -> Result<Vec<String>, Ta
         () = staging.cancelled() => return Err(refused("the restore was cancelled")),
         shortage = memory_shortage() => return Err(refused(shortage)),
         shortage = disk_shortage(&path, RESERVE / 2) => return Err(refused(shortage)),
-        proof = prove(launch, staging, &order) => proof?,
+        proof = Box::pin(prove(launch, staging, &order, has_zeros)) => proof?,
     };
     proof.notes.insert(0, format!("the last restored commit is of {}", time::format(order.wal.until)));
     staging.save(PROOF, &proof).map_err(failed("write to", &path))?;
@@ -161,7 +172,7 @@ async fn stage(launch: &Launch, staging: &Staging<'_>) -> Result<Vec<String>, Ta
     Ok(proof.notes)
 }
 
-async fn prove(launch: &Launch, staging: &Staging<'_>, order: &Order) -> Result<Proof, TaskError> {
+async fn prove(launch: &Launch, staging: &Staging<'_>, order: &Order, has_zeros: bool) -> Result<Proof, TaskError> {
     let mut server = replay::recover(launch, staging.kind(), order.end()).await?;
     let Some(part) = &order.part else {
         let left_out = imports::leave_out(launch, &server).await;
@@ -179,7 +190,8 @@ async fn prove(launch: &Launch, staging: &Staging<'_>, order: &Order) -> Result<
         replay::seal(launch, staging.kind(), server).await?;
         return Ok(Proof { notes, ..Proof::default() });
     };
-    let proof = load::part(launch, staging, &server, part).await;
+    let zeros = files::Zeros::read(staging, has_zeros)?;
+    let proof = load::part(launch, staging, &server, part, &zeros).await;
     let proof = server.checked(proof).await;
     server.kill().await;
     proof

@@ -76,7 +76,7 @@ async fn finish(launch: &Launch, staging: &Staging<'_>, order: &Order) -> Result
     prepare(launch, &data, order.wal).await?;
     launch.files.volume().remove_file(&data.join(SIGNAL)).map_err(failed("write to", &data))?;
     staging.save(ORDER, order).map_err(failed("write to", &data))?;
-    stage(launch, staging).await.map(drop)
+    stage(launch, staging, false).await.map(drop)
 }
 
 impl Replayer<'_> {

@@ -1,8 +1,8 @@
 //! Gives the staged databases their names in the live cluster, all in one transaction.
 
 use super::live::{self, Primary};
-use super::refused;
-use crate::backup::handover::{Loaded, ORDER, Order, Proof};
+use super::{refused, tables};
+use crate::backup::handover::{Loaded, ORDER, Order, Proof, StagedTables, TABLES_IN};
 use crate::backup::part::{LiveDatabase, Move, Part, REPLACED, is_leftover};
 use crate::container::{TaskError, failed};
 use crate::launch::Launch;
@@ -96,13 +96,26 @@ pub(super) async fn describe(session: &Connection, part: &Part, moves: &[Move]) 
     Ok(notes.into_iter().flatten().collect())
 }
 
-pub(super) async fn check(launch: &Launch, staging: &Staging<'_>) -> Result<(), TaskError> {
-    Switch::read(&Primary::find(launch).await?.connect().await?, staging).await.map(drop)
+/// `None` if databases are staged.
+fn staged_tables(staging: &Staging<'_>) -> Result<Option<StagedTables>, TaskError> {
+    Ok(staging.load::<Proof>(PROOF).map_err(failed("read the proof in", &staging.directory()))?.tables)
 }
 
-/// Does the switch, or what an earlier attempt has left of it.
-pub(super) async fn switch(launch: &Launch, staging: &Staging<'_>) -> Result<(), TaskError> {
-    let session = Primary::find(launch).await?.connect().await?;
+pub(super) async fn check(launch: &Launch, staging: &Staging<'_>) -> Result<(), TaskError> {
+    let primary = Primary::find(launch).await?;
+    if let Some(staged) = staged_tables(staging)? {
+        return tables::switch::check(&primary, &staged).await;
+    }
+    Switch::read(&primary.connect().await?, staging).await.map(drop)
+}
+
+/// Does the switch, or what an earlier attempt has left of it. Returns the notes.
+pub(super) async fn switch(launch: &Launch, staging: &Staging<'_>) -> Result<Vec<String>, TaskError> {
+    let primary = Primary::find(launch).await?;
+    if let Some(staged) = staged_tables(staging)? {
+        return tables::switch::switch(&primary, &staged).await;
+    }
+    let session = primary.connect().await?;
     let switch = Switch::read(&session, staging).await?;
     if !switch.replaced.is_empty() {
         let closed: Vec<u32> = switch.replaced.iter().map(|database| database.oid).collect();
@@ -116,12 +129,15 @@ pub(super) async fn switch(launch: &Launch, staging: &Staging<'_>) -> Result<(),
         return Err(error.into());
     }
     tracing::info!(replaced = switch.replaced.len(), "gave the staged databases their names");
-    drop_leftovers(&session).await
+    drop_leftovers(&session).await.map(|()| Vec::new())
 }
 
 pub(super) async fn confirm(launch: &Launch, staging: &Staging<'_>) -> Result<(), TaskError> {
-    let session = Primary::find(launch).await?.connect().await?;
-    if Switch::read(&session, staging).await?.renames.is_empty() {
+    let primary = Primary::find(launch).await?;
+    if let Some(staged) = staged_tables(staging)? {
+        return tables::switch::confirm(&primary, &staged).await;
+    }
+    if Switch::read(&primary.connect().await?, staging).await?.renames.is_empty() {
         return Ok(());
     }
     Err(refused("a restored database does not have its name: restore again"))
@@ -129,7 +145,12 @@ pub(super) async fn confirm(launch: &Launch, staging: &Staging<'_>) -> Result<()
 
 /// Takes back what an unfinished restore has done to the live cluster.
 pub(super) async fn unstage(launch: &Launch, staging: &Staging<'_>) -> Result<(), TaskError> {
-    let session = Primary::find(launch).await?.connect().await?;
+    let primary = Primary::find(launch).await?;
+    let database = if_found(staging.load::<String>(TABLES_IN)).map_err(failed("read", &staging.path(TABLES_IN)))?;
+    if let Some(database) = database {
+        return Ok(tables::switch::unstage(&primary, &database).await?);
+    }
+    let session = primary.connect().await?;
     let closed = if_found(staging.load::<Vec<u32>>(CLOSED)).map_err(failed("read", &staging.path(CLOSED)))?;
     let spared = Switch::spared(&closed.unwrap_or_default(), live::databases(&session).await?);
     spared.allow_connections(&session, true).await?;

@@ -2,6 +2,7 @@
 
 use super::corrupt;
 use super::{explained, refused, switch};
+use crate::backup::upstream;
 use crate::container::TaskError;
 use crate::container::accounts::{self, Attributes};
 use crate::container::private::PrivateServer;
@@ -54,7 +55,11 @@ pub(super) async fn check_replaceable(launch: &Launch, replaces: bool) -> Result
             listed(names(&used))
         )));
     }
-    let slots = local.rows("SELECT slot_name FROM pg_replication_slots WHERE slot_type = 'logical'").await?;
+    let primary = match upstream(&local).await? {
+        Some(address) => launch.access.member(address).await?,
+        None => local,
+    };
+    let slots = primary.rows("SELECT slot_name FROM pg_replication_slots WHERE slot_type = 'logical'").await?;
     let notes = [
         Some("all databases and roles are replaced; the old files are kept on each volume".to_owned()),
         about("these live databases have data:", names(&used)),
@@ -88,7 +93,7 @@ async fn has_objects(launch: &Launch, database: &str) -> Result<bool, SqlError> 
 /// Opens every database, detaches the data from its original, and gives it this cluster's accounts. Returns the notes.
 pub(super) async fn prepare(launch: &Launch, server: &PrivateServer) -> Result<Vec<String>, TaskError> {
     let client = &server.client;
-    let undecided = roll_back_prepared(server).await?;
+    let undecided = roll_back_prepared(server, |_| true).await?;
     // Two subscribers that share a slot each get only some of the publisher's changes.
     let subscriptions = client.rows(DISABLE_SUBSCRIPTIONS).await?;
     // The backup may have been taken while a failed restore's databases were left.
@@ -140,8 +145,12 @@ async fn other_collations(client: &Connection) -> Result<Option<String>, TaskErr
 }
 
 /// No transaction manager will finish these, and they would hold their locks forever. Returns a note if there were any.
-pub(super) async fn roll_back_prepared(server: &PrivateServer) -> Result<Option<String>, TaskError> {
-    let prepared = server.client.rows("SELECT gid, database FROM pg_prepared_xacts").await?;
+pub(super) async fn roll_back_prepared(
+    server: &PrivateServer,
+    is_restored: impl Fn(&str) -> bool,
+) -> Result<Option<String>, TaskError> {
+    let mut prepared = server.client.rows("SELECT gid, database FROM pg_prepared_xacts").await?;
+    prepared.retain(|transaction| is_restored(transaction.text(1)));
     for transaction in &prepared {
         let session = server.connect(transaction.text(1)).await?;
         session.execute(&format!("ROLLBACK PREPARED {}", literal(transaction.text(0)))).await?;
