@@ -71,6 +71,9 @@ pub struct AdminReport {
     /// The ID of the member that holds new logins until it is the primary. Its pod joins the write Service at once.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub next_primary: Option<DatabaseIdentity>,
+    /// On the coordinator, during a switchover: the only pod with the label `primary`. Its pilot fills this in, not its driver.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub labelled_primary: Option<PilotName>,
     /// True on a replica that goes on serving reads during an election. Its pod stays in the read Service.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub keeps_readers: bool,

@@ -1,4 +1,4 @@
-//! Whether the clients of a member that is about to stop have finished.
+//! Whether the clients of a member that is about to stop have finished, and where new ones go.
 
 use super::primary;
 use crate::world::{Context, ObservedState};
@@ -32,6 +32,14 @@ impl OutOfService {
         }
         world.out_of_service_for = self.0.iter().map(|(name, since)| (name.clone(), now.since(*since))).collect();
     }
+}
+
+/// The only pod that the write Service leads to, while a primary hands over and waits to hear that.
+pub fn labelled_primary(world: &ObservedState) -> Option<&PilotName> {
+    world.admin_reports().find(|(_, report)| report.hand_over.is_some())?;
+    let mut labelled = world.pods.iter().filter(|(_, pod)| pod.role == Some(RoleLabel::Primary));
+    let (name, _) = labelled.next()?;
+    labelled.next().is_none().then_some(name)
 }
 
 /// The member whose decommission is open.

@@ -42,7 +42,9 @@ pub(crate) fn next<'a>(cx: &Context<'a>) -> Option<&'a PilotName> {
     if current(cx).is_some_and(|primary| !hands_over(primary)) {
         return None;
     }
-    members.find(|(_, member)| member.identity == *identity).map(|(name, _)| name)
+    let (name, _) = members.find(|(_, member)| member.identity == *identity)?;
+    // The primary may report the hold, and not know that its successor has died.
+    serving_report(cx, name).and(Some(name))
 }
 
 /// Whether this member is a secondary that may serve reads. In an old term, it has only caught up with a deposed primary.

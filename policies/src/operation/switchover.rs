@@ -124,8 +124,15 @@ fn stage<'a>(cx: &Context<'a>, value: &str) -> Stage<'a> {
     };
     match successor(cx, &request, primary) {
         Ok(successor) => Stage::Due(primary, Switchover::new(cx.record, &cause, successor)),
+        // The successor can report its part in the election before the primary reports its hand-over.
+        Err(Refusal::Ineligible { .. } | Refusal::NoSuccessor) if has_begun(cx, primary) => Stage::Running(primary),
         Err(why) => Stage::Refused(why),
     }
+}
+
+fn has_begun(cx: &Context<'_>, primary: &PilotName) -> bool {
+    let holds_logins = cx.world.admin_reports().any(|(_, report)| report.next_primary.is_some());
+    holds_logins || cx.world.told_to_administer.contains(&(primary.clone(), None))
 }
 
 /// The member that has been commanded for this cause, and what it reports about that.

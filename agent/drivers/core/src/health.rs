@@ -142,6 +142,9 @@ pub trait HealthDriver: Send + Sync {
     /// Receives the policy's `restart.transactionTimeout` in the same way.
     fn set_transaction_timeout(&self, _timeout: Duration) {}
 
+    /// Learns whether this primary hands over to a member that the write Service does not lead to yet. Must not block.
+    fn set_routing_pending(&self, _is_pending: bool) {}
+
     /// Receives the host ID that the cluster state records for this pod, after every event. Must not block.
     ///
     /// A driver uses it to keep clients from committing on a member that is not recorded.

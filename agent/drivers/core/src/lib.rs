@@ -28,6 +28,7 @@ pub mod protection;
 pub mod proxy;
 pub mod requests;
 mod ring;
+pub mod routing;
 pub mod server_text;
 pub mod settings;
 pub mod socket;

@@ -57,6 +57,8 @@ pub(crate) struct Clients {
     pub(crate) is_successor: bool,
     /// On a primary that hands over, how far its successor is.
     pub(crate) successor: Option<Succession>,
+    /// The write Service does not lead to that successor yet.
+    pub(crate) is_routing_pending: bool,
 }
 
 /// From the supervisor to the pilot. A new connection first gets the voter, the status and an observation.

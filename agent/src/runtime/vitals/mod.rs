@@ -193,6 +193,7 @@ impl Vitals {
         if self.transaction_timeout.replace(timeout) != Some(timeout) {
             driver.set_transaction_timeout(timeout);
         }
+        driver.set_routing_pending(pilot.awaits_routing());
         let pause = pilot.backup_pause();
         if self.backup_pause.replace(pause) != Some(pause) {
             driver.set_backup_pause(pause);

@@ -104,6 +104,7 @@ impl Pilot {
         report.rebuild = self.rebuild_stage();
         report.busy = self.local.is_making_named_call();
         report.hand_over = self.hand_over_status();
+        report.labelled_primary = self.labelled_primary().cloned();
         self.narrow_unreplicated(&mut report);
         Some(report)
     }

@@ -29,6 +29,25 @@ fn label_returns_to_the_primary_only_when_the_hold_ends() {
 }
 
 #[test]
+fn primary_hears_of_its_successors_label_only_once_it_has_lost_its_own() {
+    use policies::assess::clients::labelled_primary;
+    let mut cluster = holding_logins();
+    assert_eq!(labelled_primary(&cluster.world), Some(&name(2)));
+    cluster.world.pods.get_mut(&name(0)).expect("a pod").role = Some(RoleLabel::Primary);
+    assert_eq!(labelled_primary(&cluster.world), None);
+    cluster.relabel();
+    assert_eq!(labelled_primary(&cluster.world), Some(&name(0)));
+}
+
+#[test]
+fn dead_successor_does_not_get_the_label() {
+    let mut cluster = holding_logins();
+    cluster.admin(2).next_primary = cluster.admin(0).next_primary.take();
+    cluster.world.pilots.remove(&name(0));
+    assert!(cluster.relabel().iter().all(|(member, label)| *member == 0 && label.is_none()));
+}
+
+#[test]
 fn hold_beside_a_primary_that_does_not_hand_over_moves_no_label() {
     let mut cluster = holding_logins();
     cluster.admin(2).hand_over = None;

@@ -144,6 +144,10 @@ impl HealthDriver for Mysql {
         *super::lock(&self.live.transaction_timeout) = timeout;
     }
 
+    fn set_routing_pending(&self, is_pending: bool) {
+        self.live.routing.set_pending(is_pending);
+    }
+
     fn old_data_directory(&self) -> Option<PathBuf> {
         Some(self.files.retired_dir())
     }

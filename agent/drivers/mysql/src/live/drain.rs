@@ -26,7 +26,7 @@ pub(super) async fn finish_transactions(
     primary: &mut Connection,
     limit: Duration,
 ) -> Result<(), SqlError> {
-    let gate = WriteGate::close(config, limit).await.inspect_err(warn_of_gate).ok();
+    let gate = WriteGate::close(config, primary, limit).await.inspect_err(warn_of_gate).ok();
     let mut drain = Drain { primary, limit, gate, seen: BTreeMap::new(), closed: BTreeSet::new() };
     let drained = drain.run().await;
     if let Some(gate) = drain.gate {

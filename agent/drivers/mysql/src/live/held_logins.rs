@@ -51,9 +51,13 @@ impl<'a> Hold<'a> {
         // A pilot that has died in a hand-over has left it there.
         let original = found.strip_prefix(WAIT).unwrap_or(&found).to_owned();
         set_init_connect(&mut session, &format!("{WAIT}{original}")).await?;
-        let hold = Self { mysql, successor, session, original };
+        let mut hold = Self { mysql, successor, session, original };
         hold.report_for(LONGEST_HOLD);
         sleep(REROUTED_WITHIN).await;
+        mysql.live.routing.settled().await;
+        // The server ends a session that is silent for too long.
+        let renewed = hold.session.execute(ENDS_IF_SILENT).await;
+        renewed.inspect_err(|_| hold.report_for(Duration::ZERO))?;
         Ok(hold)
     }
 

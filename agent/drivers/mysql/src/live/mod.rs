@@ -73,6 +73,7 @@ pub(crate) struct Live {
     recorded: Mutex<Option<DatabaseIdentity>>,
     /// The policy's `restart.transactionTimeout`.
     transaction_timeout: Mutex<std::time::Duration>,
+    routing: driver_core::routing::Routing,
     /// Wakes the probe.
     changed: Notify,
     /// Held while the status of the events is recorded.

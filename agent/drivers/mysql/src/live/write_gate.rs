@@ -13,6 +13,7 @@ use tokio::time::{Instant, sleep, timeout};
 /// A write lock on any table conflicts with the global read lock. Applications do not use this one.
 const OBSTRUCT: &str = "LOCK TABLES mysql.help_keyword WRITE";
 const REQUEST: &str = "FLUSH TABLES WITH READ LOCK";
+const WAITING: &str = "SELECT 1 FROM performance_schema.threads WHERE PROCESSLIST_STATE = 'Waiting for global read lock' AND PROCESSLIST_ID";
 /// The request ends by itself if the pilot hangs.
 const ONE_SECOND: &str = "SET SESSION lock_wait_timeout = 1";
 /// Before that, so that the gate never opens unnoticed.
@@ -48,31 +49,30 @@ impl Sessions {
         }
     }
 
-    fn close_gate(self, openings: u32) -> WriteGate {
+    /// Returns once the request waits. Before that, a session that seems idle could still commit as it is closed.
+    async fn close_gate(self, other: &mut Connection, openings: u32) -> Result<WriteGate, SqlError> {
         let session = self.request.id();
-        WriteGate { waiting: tokio::spawn(self.wait()), session, closed_at: Instant::now(), openings }
+        let gate = WriteGate { waiting: tokio::spawn(self.wait()), session, closed_at: Instant::now(), openings };
+        while !gate.needs_renewal() && other.row(&format!("{WAITING} = {session}")).await?.is_none() {}
+        Ok(gate)
     }
 }
 
 impl WriteGate {
     /// If the pilot hangs, the server removes the obstacle a few seconds after `limit`.
-    pub(super) async fn close(config: &Path, limit: Duration) -> Result<Self, SqlError> {
+    pub(super) async fn close(config: &Path, other: &mut Connection, limit: Duration) -> Result<Self, SqlError> {
         let mut request = local_account::connect(config).await?;
         request.execute(ONE_SECOND).await?;
         let mut obstacle = local_account::connect(config).await?;
         obstacle.execute(ONE_SECOND).await?;
         obstacle.execute(&format!("SET SESSION wait_timeout = {}", limit.as_secs() + 3)).await?;
         obstacle.execute(OBSTRUCT).await?;
-        Ok(Sessions { request, obstacle }.close_gate(0))
+        Sessions { request, obstacle }.close_gate(other, 0).await
     }
 
     /// Lets the statements that wait now go on, if there are any.
     pub(super) async fn let_through(self, other: &mut Connection) -> Result<Self, SqlError> {
-        let waiters = format!(
-            "SELECT 1 FROM performance_schema.threads WHERE PROCESSLIST_STATE = 'Waiting for global read lock' \
-             AND PROCESSLIST_ID <> {} LIMIT 1",
-            self.session
-        );
+        let waiters = format!("{WAITING} <> {} LIMIT 1", self.session);
         if !self.needs_renewal() && other.row(&waiters).await?.is_none() {
             return Ok(self);
         }
@@ -81,7 +81,7 @@ impl WriteGate {
         if openings.is_multiple_of(BRIEF_OPENINGS) {
             sleep(OPEN_FOR).await;
         }
-        Ok(sessions.close_gate(openings))
+        sessions.close_gate(other, openings).await
     }
 
     pub(super) fn needs_renewal(&self) -> bool {

@@ -85,6 +85,10 @@ impl HealthDriver for Postgresql {
         self.live.shared().transaction_timeout = Some(timeout);
     }
 
+    fn set_routing_pending(&self, is_pending: bool) {
+        self.live.shared().is_routing_pending = is_pending;
+    }
+
     /// The peers' health arrives with their election messages.
     fn set_health(&self, own: &MemberHealth, _peers: &HealthReports) {
         let is_sick = own.volume.is_sick();

@@ -81,6 +81,7 @@ struct Shared {
     /// Whether this member's volume is sick.
     is_sick: bool,
     transaction_timeout: Option<std::time::Duration>,
+    is_routing_pending: bool,
     /// The heartbeat that the last check for commits has found.
     probed_commit: Option<Timestamp>,
     /// When a trial login has last found the rules and the databases in order, and in which term of this primary.

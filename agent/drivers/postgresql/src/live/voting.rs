@@ -318,7 +318,8 @@ impl Voting<'_> {
         let transaction_timeout = self.driver.live.shared().transaction_timeout;
         let is_successor = self.driver.live.read(|voter| Some(voter.is_announced_successor())) == Some(true);
         let successor = self.driver.live.read(Voter::stage_of_successor);
-        let clients = link::Clients { transaction_timeout, is_successor, successor };
+        let is_routing_pending = self.driver.live.shared().is_routing_pending;
+        let clients = link::Clients { transaction_timeout, is_successor, successor, is_routing_pending };
         if self.link.as_mut().is_some_and(|link| std::mem::replace(&mut link.clients, clients) != clients) {
             self.request(link::Request::Clients(clients));
         }

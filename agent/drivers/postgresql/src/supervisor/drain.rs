@@ -32,7 +32,8 @@ impl Client {
         format!(
             "SELECT pid, xact_start < clock_timestamp() - interval '{} ms', \
              client_addr IN (SELECT client_addr FROM pg_stat_activity WHERE application_name = '{ACTIVE}'), \
-             usename, datname, application_name, client_addr, date_trunc('second', clock_timestamp() - xact_start) \
+             usename, datname, application_name, client_addr, date_trunc('second', clock_timestamp() - xact_start), \
+             pid IN (SELECT unnest(pg_blocking_pids(pid)) FROM pg_stat_activity WHERE wait_event_type = 'Lock') \
              FROM pg_stat_activity WHERE backend_type = 'client backend' AND usesysid IS NOT NULL \
              AND application_name <> '{PAUSED}' AND {}",
             limit.as_millis(),
@@ -52,6 +53,11 @@ impl Client {
     /// It belongs to a pooler that has not paused yet. That closes its sessions by itself, without an error for any client.
     fn is_pooled(&self) -> bool {
         self.0.flag(2)
+    }
+
+    /// Others would spend their time on its locks, and be rolled back with it.
+    fn holds_others_up(&self) -> bool {
+        self.is_overdue() && self.0.flag(8)
     }
 
     fn name_transaction(&self) {
@@ -100,6 +106,10 @@ async fn drain(server: &Server, session: &mut Session<'_>, limit: Duration, then
         if is_late || (clients.iter().all(Client::is_overdue) && !has_just_closed) {
             clients.iter().for_each(Client::name_transaction);
             return Ok(());
+        }
+        for client in clients.iter().filter(|client| client.holds_others_up()) {
+            client.name_transaction();
+            session.rows(&format!("SELECT pg_terminate_backend({})", client.pid().unwrap_or_default())).await?;
         }
         tokio::time::sleep(LIST_EVERY).await;
     }

@@ -12,6 +12,8 @@ use rustix::process::Signal;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 const LOOK_EVERY: Duration = Duration::from_millis(2);
@@ -41,6 +43,7 @@ pub(super) struct Hold {
     logins: Logins,
     /// The logins that were under way when the doors closed, and may be past them.
     earlier: Vec<u32>,
+    refuses_waiting: Arc<AtomicBool>,
 }
 
 impl Hold {
@@ -53,9 +56,16 @@ impl Hold {
         }
         let logins = Logins { postmaster, pilot };
         let earlier = logins.of_clients();
-        let mut entrance = Entrance { doors, logins: logins.clone(), waiting: BTreeMap::new(), passed: Instant::now() };
+        let refuses_waiting = Arc::new(AtomicBool::new(false));
+        let mut entrance = Entrance {
+            doors,
+            logins: logins.clone(),
+            waiting: BTreeMap::new(),
+            passed: Instant::now(),
+            refuses_waiting: Arc::clone(&refuses_waiting),
+        };
         let keeper = Keeper::repeat(LOOK_EVERY, move || entrance.attend())?;
-        Ok(Self { _keeper: keeper, files, logins, earlier })
+        Ok(Self { _keeper: keeper, files, logins, earlier, refuses_waiting })
     }
 
     /// Call this once each earlier login has had the time to finish or to reach a door.
@@ -66,6 +76,11 @@ impl Hold {
     /// Afterwards, each client either waits or is listed in `pg_stat_activity`.
     pub(super) fn end_earlier(&mut self) {
         processes::signal_all(&std::mem::take(&mut self.earlier), Signal::TERM);
+    }
+
+    /// As [`Self::dismiss`], but the doors stay closed for later logins.
+    pub(super) fn refuse_waiting(&self) {
+        self.refuses_waiting.store(true, Ordering::Relaxed);
     }
 
     /// Fails the waiting logins with SQLSTATE 57P01, so that none gets a session on a standby.
@@ -102,10 +117,12 @@ struct Entrance {
     /// Since when each client's login has waited.
     waiting: BTreeMap<u32, Instant>,
     passed: Instant,
+    refuses_waiting: Arc<AtomicBool>,
 }
 
 impl Entrance {
     fn attend(&mut self) {
+        let refuses_all = self.refuses_waiting.swap(false, Ordering::Relaxed);
         if !self.doors.iter().any(Door::is_awaited) {
             return;
         }
@@ -113,7 +130,7 @@ impl Entrance {
         let (ours, clients): (Vec<_>, Vec<_>) = authenticated.partition(|(_, title)| self.logins.is_ours(title));
         let since = |pid| self.waiting.get(&pid).copied().unwrap_or_else(Instant::now);
         self.waiting = clients.into_iter().map(|(pid, _)| (pid, since(pid))).collect();
-        let refused = self.refused();
+        let refused = if refuses_all { self.waiting.keys().copied().collect() } else { self.refused() };
         if ours.is_empty() && refused.is_empty() && self.passed.elapsed() < PASS_EVERY {
             return;
         }

@@ -198,6 +198,7 @@ impl Supervisor {
                 if let Some(timeout) = clients.transaction_timeout {
                     self.server.transaction_timeout.send_replace(timeout);
                 }
+                self.server.routing.set_pending(clients.is_routing_pending);
                 self.server.successor.send_replace(clients.successor);
                 if clients.is_successor {
                     succession::prepare(&self.server);

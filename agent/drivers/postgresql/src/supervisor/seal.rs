@@ -355,7 +355,7 @@ async fn replay_all(server: &Server, postmaster: &Postmaster) -> Result<Option<P
             session.rows(END_TRANSACTIONS).await?;
             // A held login has a lock on its database, and takes no part in a barrier.
             if pace.elapsed() > ANSWER_WITHIN {
-                succession::dismiss(server);
+                succession::refuse_waiting(server);
             }
         } else if replay.lacks_wal {
             // Only now is the received LSN final. The timeline is read last, so it is never older than the LSN.

@@ -83,6 +83,7 @@ pub(super) struct Server {
     pub(super) transaction_timeout: watch::Sender<Duration>,
     /// On a primary that hands over, how far its successor is.
     pub(super) successor: watch::Sender<Option<Succession>>,
+    pub(super) routing: driver_core::routing::Routing,
     held: Mutex<Held>,
     closed: Mutex<Closed>,
     probe: Mutex<Option<Stamp>>,
@@ -121,6 +122,7 @@ impl Server {
             is_sick: AtomicBool::new(false),
             transaction_timeout: watch::Sender::new(TRANSACTION_TIMEOUT.default),
             successor: watch::Sender::new(None),
+            routing: driver_core::routing::Routing::default(),
             held: Mutex::default(),
             closed: Mutex::new(Closed::new()),
             probe: Mutex::new(None),

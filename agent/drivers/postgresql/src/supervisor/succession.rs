@@ -21,6 +21,8 @@ use tokio::time::{sleep, timeout};
 
 /// A successor of an older release, or without leases, never answers.
 const ANSWERED_WITHIN: Duration = Duration::from_secs(1);
+/// The same while the write Service still leads to this primary, so that no client notices the wait.
+const ANSWERED_AT_LEISURE: Duration = Duration::from_secs(5);
 /// A successor that no election has reached by then serves reads again.
 const ELECTED_WITHIN: Duration = Duration::from_secs(60);
 
@@ -48,12 +50,16 @@ pub(super) async fn await_successor(server: &Server) -> bool {
     }
     report(server, Succession::Announced);
     let answered = successor.wait_for(|stage| stage.is_some_and(Succession::holds_logins));
-    if timeout(ANSWERED_WITHIN, answered).await.is_err() {
+    let limit = if server.routing.is_pending() { ANSWERED_AT_LEISURE } else { ANSWERED_WITHIN };
+    if timeout(limit, answered).await.is_err() {
         tracing::warn!("the successor does not hold logins, so new connections fail during this switchover");
         return true;
     }
     let limit = REROUTED_WITHIN + *server.transaction_timeout.borrow() + ANSWERED_WITHIN;
-    let _ = timeout(limit, successor.wait_for(|stage| *stage != Some(Succession::Holding))).await;
+    let ready = async {
+        let _ = timeout(limit, successor.wait_for(|stage| *stage != Some(Succession::Holding))).await;
+    };
+    tokio::join!(ready, server.routing.settled());
     true
 }
 
@@ -147,6 +153,11 @@ async fn withdraw(server: Arc<Server>) {
     sleep(2 * REROUTED_WITHIN).await;
     tracing::info!("ending the held logins, because this member has not become the primary");
     dismiss(&server);
+}
+
+/// Fails the logins that wait now, and goes on holding later ones.
+pub(super) fn refuse_waiting(server: &Server) {
+    server.held().hold.iter().for_each(Hold::refuse_waiting);
 }
 
 /// Also before a stop, which would wait for the held logins.

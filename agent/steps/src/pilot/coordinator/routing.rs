@@ -2,10 +2,10 @@
 
 use super::leadership::Refused;
 use crate::kubernetes::call::{Answer, Failure};
-use policies::assess::clients::OutOfService;
+use policies::assess::clients::{OutOfService, labelled_primary};
 use policies::health::UnreadyPrimary;
 use policies::world::{ObservedState, Target};
-use protocol::id::Uid;
+use protocol::id::{PilotName, Uid};
 use protocol::time::Timestamp;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -20,6 +20,8 @@ const ROUTINE_CONFLICTS: u32 = 3;
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Routing {
     pub(crate) unready: UnreadyPrimary,
+    /// See [`labelled_primary`].
+    pub(crate) labelled_primary: Option<PilotName>,
     out_of_service: OutOfService,
     refused: BTreeMap<Uid, Refused>,
     /// Label writes in a row that have met a conflict.
@@ -32,6 +34,7 @@ impl Routing {
         self.refused.retain(|uid, _| world.pods.values().any(|pod| pod.object.uid == *uid));
         world.labels_refused = Refused::lately(now, &self.refused);
         self.out_of_service.follow(now, world);
+        self.labelled_primary = labelled_primary(world).cloned();
     }
 
     /// Pauses the writes to a pod that failed, so that they hold no other decision back.

@@ -125,6 +125,21 @@ impl Pilot {
         Some(HandOverStatus::new(attempt.command.operation.clone(), error, failed))
     }
 
+    /// Whether this primary hands over to a member that the write Service does not lead to yet. A terminating pod has left
+    /// that Service, so its wait would help no client.
+    pub fn awaits_routing(&self) -> bool {
+        let Some(Attempt { command, state: State::Calling, .. }) = &self.hand_over_attempt else { return false };
+        let peers = self.admin.of_peers().iter().filter(|(name, _)| self.view.hears(name));
+        let mut labelled =
+            peers.filter_map(|(_, report)| report.labelled_primary.as_ref()).chain(self.labelled_primary());
+        command.cause != TERMINATION && !labelled.any(|name| *name == command.successor)
+    }
+
+    /// What this pilot has seen of the labels, if it is the coordinator.
+    pub(crate) fn labelled_primary(&self) -> Option<&PilotName> {
+        self.leadership.as_ref()?.routing.labelled_primary.as_ref()
+    }
+
     pub(super) fn is_primary(&self) -> bool {
         self.runs() && self.admin.of_driver().is_some_and(|report| report.role == Some(MemberRole::Primary))
     }
