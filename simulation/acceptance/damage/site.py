@@ -112,9 +112,14 @@ class Site:
     def rewrite_live_file(self) -> None:
         """A restore would otherwise take the damaged file from the live data. The rows stay as they are."""
         if self.name == "mongodb":
-            self.mongo[HIT].items.insert_one({"_id": 0})
-            self.mongo[HIT].items.delete_one({"_id": 0})
-            self.mongo.admin.command("fsync")
+            # WiredTiger appends to the file until later checkpoints have freed the earlier blocks.
+            (file,) = [one for one in self.directory.glob(f"volumes/**/{self.path}") if "staged" not in one.parts]
+            before = file.read_bytes()
+            while file.read_bytes().startswith(before):
+                self.mongo[HIT].items.insert_one({"_id": 0})
+                self.mongo.admin.command("fsync")
+                self.mongo[HIT].items.delete_one({"_id": 0})
+                self.mongo.admin.command("fsync")
             return
         self.sql(HIT, "INSERT INTO items VALUES (0); DELETE FROM items WHERE id = 0")
         if self.name == "postgresql":
