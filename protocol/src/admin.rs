@@ -131,6 +131,9 @@ pub struct AdminReport {
     /// The next step for each keyspace that does not have its declared replication factor.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub factor_steps: Vec<crate::job::replication::FactorStep>,
+    /// True while this member is about to give the roles more replicas. A rolling restart waits for that.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub replicates_roles: bool,
     /// The conditions that the member raises, by type, with their messages.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub conditions: BTreeMap<String, String>,

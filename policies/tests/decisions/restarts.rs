@@ -23,6 +23,17 @@ fn pods_of_an_older_template_are_made_anew_the_highest_ordinal_first() {
 }
 
 #[test]
+fn rollout_waits_while_the_roles_get_their_replicas() {
+    let mut world = healthy(&[0, 1, 2], 3);
+    outdated(&mut world, &[2]);
+    let report = protocol::admin::AdminReport { replicates_roles: true, ..Default::default() };
+    world.admin.insert(name(0), report.into());
+    assert!(waits_for(&plan(&world), Rule::RollInBudget), "{:?}", plan(&world));
+    world.admin.clear();
+    assert!(intent_of(&plan(&world)).is_some());
+}
+
+#[test]
 fn a_pod_that_only_its_revision_or_only_its_content_tells_apart_is_left_alone() {
     let mut world = healthy(&[0, 1, 2], 3);
     outdated(&mut world, &[0, 1]);

@@ -27,7 +27,9 @@ def fill(cluster: Cluster) -> None:
             shop.large.insert_many({"_id": key, "body": body} for key, body in enumerate(bodies))
             shop.small.insert_one({"_id": 1, "body": "before"})
         return
-    cluster.sql("CREATE TABLE large (id int PRIMARY KEY, body text); CREATE TABLE small (id int PRIMARY KEY, body text)")
+    cluster.sql(
+        "CREATE TABLE large (id int PRIMARY KEY, body text); CREATE TABLE small (id int PRIMARY KEY, body text)"
+    )
     for first in range(0, len(bodies), 5000):
         rows = ",".join(f"({key}, '{body}')" for key, body in enumerate(bodies[first : first + 5000], first))
         cluster.sql(f"INSERT INTO large VALUES {rows}")

@@ -31,7 +31,9 @@ CREATE STATISTICS sales.spread ON customer, total FROM sales.orders;
 CREATE TRIGGER touch BEFORE UPDATE ON sales.orders FOR EACH ROW EXECUTE FUNCTION sales.touch();
 CREATE POLICY small ON sales.orders TO reader USING (total < 10); ALTER TABLE sales.orders ENABLE ROW LEVEL SECURITY;
 GRANT SELECT (id, total), INSERT ON sales.orders TO reader; COMMENT ON TABLE sales.orders IS 'it''s ours';
-CREATE TABLE "Line's" (id serial PRIMARY KEY, of_order int CONSTRAINT of_order REFERENCES sales.orders ON DELETE CASCADE);
+CREATE TABLE "Line's" (
+    id serial PRIMARY KEY, of_order int CONSTRAINT of_order REFERENCES sales.orders ON DELETE CASCADE
+);
 COMMENT ON CONSTRAINT of_order ON "Line's" IS 'a key';
 CREATE VIEW recent AS SELECT id, customer FROM sales.orders WHERE id > 90; GRANT SELECT ON recent TO reader;
 CREATE MATERIALIZED VIEW sales.totals AS SELECT count(*) FROM recent; CREATE INDEX ON sales.totals (count);
@@ -132,7 +134,7 @@ def test_truncated_table_returns_as_a_copy_that_binds_no_live_row(store: Store) 
 
 
 def test_losses_and_violations_are_named(store: Store) -> None:
-    store.sql("CREATE VIEW both_ AS SELECT o.id FROM sales.orders o, \"Line's\"; CREATE PUBLICATION p FOR TABLE late")
+    store.sql('CREATE VIEW both_ AS SELECT o.id FROM sales.orders o, "Line\'s"; CREATE PUBLICATION p FOR TABLE late')
     backup = store.cluster.take()
     store.sql('DROP TABLE sales.orders, "Line\'s" CASCADE; DELETE FROM customers WHERE id = 2')
     printed = store.restore(f"{backup} --only DB.sales.orders")

@@ -34,6 +34,8 @@ pub(crate) struct Health {
     pub(crate) replicas: Option<Replicas>,
     /// Whether the last probe found several replicas of all user data in this datacenter.
     pub(crate) is_replicated: bool,
+    /// Whether this member is about to give `system_auth` more replicas.
+    pub(crate) replicates_roles: bool,
     /// `None` if the last probe got no answer.
     pub(crate) placement: Option<Placement>,
     /// From the last probe that got an answer.

@@ -157,15 +157,21 @@ impl Cassandra {
         };
         roles.take_in().await;
         let whole_for = found.as_ref().map_or(Duration::ZERO, |found| roles.whole_for(found.ring));
+        let joined = !self.ring_settings().seeds.is_empty();
+        // `datacenters::system_keyspaces` keeps the replicas of a shared ring.
+        let is_shared = joined || self.view().is_some_and(|view| view.has_others());
+        if let Some(found) = found.as_ref().filter(|_| roles.task.is_none()) {
+            // After a failure, a restart may be the remedy.
+            let can_copy = !is_shared && roles.complaint.is_none();
+            let is_due = can_copy && matches!(self.chore(found), Some(Chore::Copy(_)));
+            self.known_health().replicates_roles = is_due;
+        }
         if roles.task.is_some() || roles.again.is_some_and(|again| Instant::now() < again) {
             return;
         }
         roles.again = Some(Instant::now() + AGAIN);
         // One that cannot be read is complained of where it is used.
         let Ok(own) = Credentials::read(own) else { return };
-        let joined = !self.ring_settings().seeds.is_empty();
-        // `datacenters::system_keyspaces` keeps the replicas of a shared ring.
-        let is_shared = joined || self.view().is_some_and(|view| view.has_others());
         let keeper = Keeper { settings: self.settings.clone(), at, superuser, joined };
         if roles.known.as_ref() != Some(&own) {
             let unknown_since = Arc::clone(&roles.unknown_since);

@@ -1,9 +1,11 @@
 //! Cassandra.
 
 use crate::policy::automation::Measure;
-use crate::world::DatabaseRules;
+use crate::rule::Rule;
+use crate::world::rules::Objection;
 use crate::world::traits::{BackupBy, DatabaseTraits, Predicted, Quorum, Replacement, Terms};
 use crate::world::wording::Wording;
+use crate::world::{DatabaseRules, ObservedState};
 use protocol::admin::AdminReport;
 use protocol::report::DatabaseReport;
 
@@ -66,7 +68,13 @@ impl DatabaseRules for CassandraRules {
         Some((3, " (Cassandra's own keyspace `system_distributed` has 3 replicas unless you alter it)"))
     }
 
-    /// Its admin report only describes the other datacenters, which no step of a plan changes.
+    /// While the only replica of a role is down, all its requests fail.
+    fn rollout_objection(&self, world: &ObservedState) -> Option<Objection> {
+        let (name, _) = world.admin_reports().find(|(_, report)| report.replicates_roles)?;
+        Some((Rule::RollInBudget, format!("waiting for {name} to give `system_auth` three replicas")))
+    }
+
+    /// No step of a plan changes its admin report.
     fn predict(&self, _event: Predicted<'_>, _database: &mut DatabaseReport, _admin: Option<&mut AdminReport>) {}
 
     /// The keyspace of `KEYSPACE.TABLE`.

@@ -11,7 +11,9 @@ use std::net::IpAddr;
 
 impl AdminDriver for Cassandra {
     fn report(&self) -> Option<AdminReport> {
+        let replicates_roles = self.known_health().replicates_roles;
         let mut report = AdminReport {
+            replicates_roles,
             datacenters: self.datacenter_report(),
             removal: self.removal_report(),
             factor_steps: self.factor_steps(),
@@ -21,7 +23,7 @@ impl AdminDriver for Cassandra {
         if let Some(finding) = self.damage().finding.clone() {
             report.conditions.insert(DATA_DAMAGED.to_owned(), finding);
         }
-        if !report.conditions.is_empty() || !report.factor_steps.is_empty() {
+        if !report.conditions.is_empty() || !report.factor_steps.is_empty() || replicates_roles {
             return Some(report);
         }
         if report.datacenters.is_none() && !report.removal.as_ref().is_some_and(|removal| removal.left) {

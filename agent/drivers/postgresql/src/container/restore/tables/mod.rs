@@ -32,10 +32,10 @@ pub(super) async fn stage(
     zeros: &Zeros<'_>,
 ) -> Result<Proof, TaskError> {
     let result = prove(launch, staging, server, tables, zeros).await;
-    result.map_err(|error| match error {
-        TaskError::Sql(error) => explained(error, "cannot restore the tables alone", &other_way(&tables.database)),
-        other => other,
-    })
+    if let Err(TaskError::Sql(error)) = result {
+        return Err(explained(error, "cannot restore the tables alone", &other_way(&tables.database)));
+    }
+    result
 }
 
 /// The remedy for tables that cannot return by themselves.
