@@ -62,7 +62,9 @@ class Cluster:
     def helm(self, **changes: object) -> None:
         """`None` removes a value."""
         values = {name: value for name, value in (self.values | changes).items() if value is not None}
-        self.run(f"helm upgrade --install orders bootstrap/chart -f <(echo {shlex.quote(json.dumps(values))})")
+        # The values say how long to wait. Three Cassandra members can take longer than Helm waits by default.
+        command = "helm upgrade --install orders bootstrap/chart --timeout 15m"
+        self.run(f"{command} -f <(echo {shlex.quote(json.dumps(values))})")
         self.values = values
 
     def connect(self, arguments: str, login: str | None = None) -> str:
