@@ -160,7 +160,9 @@ impl Cassandra {
         let joined = !self.ring_settings().seeds.is_empty();
         // `datacenters::system_keyspaces` keeps the replicas of a shared ring.
         let is_shared = joined || self.view().is_some_and(|view| view.has_others());
-        if let Some(found) = found.as_ref().filter(|_| roles.task.is_none()) {
+        if roles.task.is_none()
+            && let Some(found) = &found
+        {
             // After a failure, a restart may be the remedy.
             let can_copy = !is_shared && roles.complaint.is_none();
             let is_due = can_copy && matches!(self.chore(found), Some(Chore::Copy(_)));

@@ -112,8 +112,8 @@ impl Restores for Postgresql {
         let result = loop {
             let has_zeros = fetch(task, &staging, omissions.as_ref()).await?;
             let result = prove(task, &staging, has_zeros).await;
-            let Some(omissions) = omissions.as_mut().filter(|_| result.is_err()) else { break result };
-            if !omissions.take_back(&staging)? {
+            let Some(omissions) = &mut omissions else { break result };
+            if result.is_ok() || !omissions.take_back(&staging)? {
                 break result;
             }
             tracing::info!("staging the backup again, with more of its files");

@@ -48,7 +48,7 @@ impl Tables {
         let [relation] = named else { return Err(invalid()) };
         let in_database = wanted.strip_prefix(&format!("{}.", self.database));
         let in_schema = in_database.unwrap_or(wanted).strip_prefix(&format!("{}.", relation.schema));
-        let in_default = in_database.filter(|_| relation.schema == DEFAULT_SCHEMA);
+        let in_default = if relation.schema == DEFAULT_SCHEMA { in_database } else { None };
         let name = in_schema.or(in_default).unwrap_or(wanted);
         if name.is_empty() || name.len() > LONGEST_NAME || name.contains(|c: char| c == '.' || c.is_control()) {
             return Err(invalid());
