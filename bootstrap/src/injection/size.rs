@@ -66,6 +66,6 @@ pub(super) fn warning(set: &Value) -> String {
     let name = set.text_at(&["metadata", "name"]).unwrap_or_default();
     format!(
         "warning: the pilots take over spec.replicas, so first run `kubectl apply edit-last-applied statefulset/{name}`, and \
-         delete that field there. Otherwise `kubectl apply` resets it to 1"
+         delete that field there. Otherwise `kubectl apply` resets it to 1, and all other members restart at once"
     )
 }

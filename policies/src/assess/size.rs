@@ -202,6 +202,11 @@ pub(crate) fn requested_or_refused<'a>(cx: &Context<'a>) -> (PoolSizes<'a>, Opti
     }
     let asked = world.set.wanted();
     let refused = never(cx, asked);
+    // Kubernetes sets one replica if a deployment drops the field. That is no request, even while the declared size is refused.
+    let is_reset = world.annotated_size().is_some() && world.set.replicas == 1;
+    if is_reset && refused.is_none() {
+        return (all(held_by(record, &world.set).max(1)), None);
+    }
     (all(refused.as_ref().map_or(asked, |refused| refused.instead)), refused)
 }
 

@@ -111,6 +111,18 @@ fn reinstallation_with_a_stale_size_gets_all_members_back() {
     assert!(matches!(settle(LIMITS, &mut world), Some(Action::Scale(_, Size { now: 5, wanted: 5 }))));
 }
 
+/// `kubectl apply` does that if the previous manifest had `replicas`. The sizes are stale, current and above the bounds.
+#[test]
+fn replicas_reset_to_one_removes_no_member() {
+    for declared in [1, 2, 3, 4] {
+        let mut world = healthy(&[0, 1, 2], 1);
+        one_copy(&mut world);
+        declare(&mut world, declared);
+        let action = settle(limits_of("{ scale: { bounds: { min: 1, max: 3 } } }"), &mut world);
+        assert!(matches!(action, Some(Action::Scale(_, Size { now: 3, wanted: 3 }))), "{declared}: {action:?}");
+    }
+}
+
 #[test]
 fn scale_in_that_an_older_coordinator_began_goes_on() {
     let mut world = healthy(&[0, 1, 2, 3, 4], 5);

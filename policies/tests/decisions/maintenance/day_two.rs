@@ -66,6 +66,17 @@ fn start_with_a_minority_restores_the_size_only_after_a_stop() {
 }
 
 #[test]
+fn replicas_reset_to_one_is_undone_without_a_majority() {
+    let mut world = cluster(3, "");
+    world.set.requests.insert("members".to_owned(), "3".to_owned());
+    world.set.replicas = 1;
+    let restored = Some(("statefulset/c".to_owned(), json!({ "replicas": 3 })));
+    assert_eq!(patch(without_majority(&world).expect("coordinates")), restored);
+    request(&mut world, "pause", "network work");
+    assert_eq!(patch(without_majority(&world).expect("coordinates")), restored);
+}
+
+#[test]
 fn smaller_pvcs_are_expanded_and_a_refusal_is_reported() {
     let mut world = cluster(3, "");
     [(0, 30), (1, 10), (2, 10)].into_iter().for_each(|(ordinal, size)| sized(&mut world, ordinal, size, size));
