@@ -21,9 +21,31 @@ fn cli_reference_is_current() {
 fn reference_has_nested_commands_and_defaults_but_no_hidden_flags() {
     let page = markdown();
     assert!(page.contains("\n## pilot policy check\n"), "{page}");
-    let url = page.lines().find(|line| line.starts_with("| `--url <URL>` | `PILOT_URL` |"));
-    assert!(url.is_some_and(|line| line.ends_with("Default: `http://127.0.0.1:7300`. |")), "{page}");
+    let url = page.lines().find(|line| line.starts_with("| `--url <URL>` |"));
+    let ending = "Default: `http://127.0.0.1:7300`. Environment: `PILOT_URL`. |";
+    assert!(url.is_some_and(|line| line.ends_with(ending)), "{page}");
     assert!(!page.contains("--cuts"), "{page}");
+}
+
+#[test]
+fn every_command_is_linked_from_its_parent() {
+    let page = markdown();
+    for command in page.lines().filter_map(|line| line.strip_prefix("## pilot ")) {
+        assert!(page.contains(&format!("](#pilot-{})", command.replace(' ', "-"))), "{command}");
+    }
+}
+
+#[test]
+fn every_shared_flag_of_a_command_is_described_once() {
+    let page = markdown();
+    let table = page.split("\n## ").find(|section| section.starts_with("Shared flags")).expect("the section");
+    let names: Vec<&str> = table.lines().filter_map(|row| row.split(" | ").next()).collect();
+    for list in page.lines().filter_map(|line| line.strip_prefix("[Shared flags](#shared-flags): ")) {
+        for flag in list.split('`').filter(|word| word.starts_with("--")) {
+            let rows = names.iter().filter(|name| name.split(['`', ' ']).any(|word| word == flag));
+            assert_eq!(rows.count(), 1, "{flag}");
+        }
+    }
 }
 
 #[test]

@@ -97,12 +97,8 @@ fn introduction(profile: &Profile) -> String {
         "\
 # {kind} reference
 
-Generated from the Rust types by `bootstrap/src/cluster/schema.rs`. `{file}` describes the same fields as
-JSON Schema 2020-12. `pilot render` turns {a} {kind} into manifests, and the Helm chart takes its `spec` as values:
-see [Install](../tasks/install.md).
-
-Fields in **bold** are required if their parent is present, unless they have a default. Unknown fields are rejected. `apiVersion` is
-`pilotmesh.io/v1alpha1` and `kind` is `{kind}`.
+Generated from the Rust types, as is the JSON Schema `{file}`. `pilot render` turns {a} {kind} into manifests,
+and the Helm chart takes its `spec` as values: see [Install](../tasks/install.md).
 
 | field | description |
 | --- | --- |

@@ -1,6 +1,6 @@
 //! The policy reference and the JSON schema, generated from the declarations of the settings.
 
-use crate::policy::setting::{Kind, SECTIONS, Section, Setting};
+use crate::policy::setting::{Applies, Kind, SECTIONS, Section, Setting};
 use crate::policy::text::MAX_TEXT_BYTES;
 use crate::policy::{API_VERSION, KIND, MAX_NAME_CHARS, RULES, UNSUPPORTED, automation, json_settings};
 use serde_json::{Map, Value as Json, json};
@@ -29,21 +29,14 @@ pub fn markdown() -> String {
          The policy's hash, which every pilot publishes, covers the values of all settings, including defaults. It does not \
          depend on the name, comments, order or notation.\n"
     );
-    page.push_str(
-        "\n## At a glance\n\nThe last sections, `gossip`, `election` and `restart`, rarely need a change.\n\n| setting | type | default | minimum | maximum | takes effect |\n| --- | --- | --- | --- \
-         | --- | --- |\n",
-    );
-    for setting in by_importance().iter().flat_map(|section| section.settings) {
-        let (min, max) = range(setting).unwrap_or_default();
-        page.push_str(&format!(
-            "| [`{}`](#{}) | {} | {} | {min} | {max} | {} |\n",
-            short(setting.path),
-            anchor(setting.path),
-            setting.kind.name(),
-            setting.default(),
-            setting.applies(),
-        ));
-    }
+    page.push_str(&format!(
+        "\nA changed setting takes effect {}, and one of `gossip` {}. The last sections, `gossip`, `election` and \
+         `restart`, rarely need a change.\n\n",
+        Applies::AtOnce,
+        Applies::GossipRestart,
+    ));
+    let links: Vec<String> = by_importance().iter().map(|section| link(section.path)).collect();
+    page.push_str(&format!("Sections: {}.\n", links.join(", ")));
     for section in by_importance() {
         page.push_str(&format!("\n## {}\n\n{}\n", short(section.path), prose(section.about)));
         for setting in section.settings {
@@ -200,7 +193,9 @@ fn short(path: &str) -> &str {
     path.strip_prefix("spec.").unwrap_or(path)
 }
 
-/// The anchor that Markdown renderers give to a heading of a setting.
-fn anchor(path: &str) -> String {
-    short(path).chars().filter(|c| *c != '.').flat_map(char::to_lowercase).collect()
+/// A link to the heading of a section, with the anchor that Markdown renderers give it.
+fn link(path: &str) -> String {
+    let name = short(path);
+    let anchor = name.replace('.', "").to_lowercase();
+    format!("[`{name}`](#{anchor})")
 }

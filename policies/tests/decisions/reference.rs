@@ -42,6 +42,16 @@ fn the_reference_names_every_setting_and_the_schema_knows_its_place() {
     }
 }
 
+/// The page says so once, and not for each setting.
+#[test]
+fn only_gossip_settings_wait_for_a_restart() {
+    use policies::policy::setting::{self, Applies};
+    for setting in setting::all() {
+        let expected = if setting.path.starts_with("spec.gossip.") { Applies::GossipRestart } else { Applies::AtOnce };
+        assert_eq!(setting.applies(), expected, "{}", setting.path);
+    }
+}
+
 #[test]
 #[allow(clippy::disallowed_methods, reason = "a test may read files; the crate may not")]
 fn table_of_facts_by_database_is_not_stale() {

@@ -11,7 +11,7 @@ Generated from the command line definitions by `agent/tests/agent/cli_reference/
 also for the commands that only pods run, such as `pilot agent`.
 ";
 
-const ARGUMENTS: &str = "\n| Argument | Environment | Description |\n| --- | --- | --- |\n";
+const ARGUMENTS: &str = "\n| Argument | Description |\n| --- | --- |\n";
 
 /// An argument that at least this many commands have in the same form is described once.
 const SHARED_FROM: usize = 4;
@@ -31,21 +31,45 @@ fn shared_rows(root: &Command) -> Vec<String> {
     let mut all = Vec::new();
     let mut pending = vec![root];
     while let Some(command) = pending.pop() {
-        all.extend(arguments(command).filter(|arg| !arg.is_positional()).map(row));
-        pending.extend(command.get_subcommands());
+        let flags = arguments(command).filter(|arg| arg.get_long().is_some());
+        all.extend(flags.map(|arg| (arg.get_long(), row(arg))));
+        pending.extend(subcommands(command));
     }
     let mut shared = Vec::new();
-    for row in &all {
-        let uses = all.iter().filter(|other| *other == row).count();
-        if uses >= SHARED_FROM && !shared.contains(row) {
+    for (flag, row) in &all {
+        let same_text = all.iter().filter(|(_, other)| other == row).count();
+        let same_flag = all.iter().filter(|(other, _)| other == flag).count();
+        // Commands refer to a shared row by the flag's name, so only its usual text is shared.
+        let is_usual = same_text * 2 > same_flag;
+        if same_text >= SHARED_FROM && is_usual && !shared.contains(row) {
             shared.push(row.clone());
         }
     }
-    // Two texts for one flag cannot be told apart by its name, so they stay with their commands.
-    let name = |row: &str| row.split(" | ").next().map(str::to_owned);
-    let candidates = shared.clone();
-    shared.retain(|row| candidates.iter().filter(|other| name(other) == name(row)).count() == 1);
     shared
+}
+
+fn subcommands(command: &Command) -> impl Iterator<Item = &Command> {
+    command.get_subcommands().filter(|sub| !sub.is_hide_set())
+}
+
+/// Links to the sections of these subcommands.
+fn links(path: &str, subcommands: &[&Command]) -> String {
+    let prefix = path.replace(' ', "-");
+    let names = subcommands.iter().map(|sub| sub.get_name());
+    let links: Vec<String> = names.map(|name| format!("[`{name}`](#{prefix}-{name})")).collect();
+    links.join(", ")
+}
+
+/// The top-level commands by task, as `pilot --help` groups them.
+fn index(commands: &[&Command]) -> String {
+    let mut table = "\n| Task | Commands |\n| --- | --- |\n".to_owned();
+    for (task, names) in GROUPS {
+        let group: Vec<&Command> = commands.iter().copied().filter(|sub| names.contains(&sub.get_name())).collect();
+        if !group.is_empty() {
+            table.push_str(&format!("| {task} | {} |\n", links("pilot", &group)));
+        }
+    }
+    table
 }
 
 fn arguments(command: &Command) -> impl Iterator<Item = &Arg> {
@@ -60,18 +84,13 @@ fn describe(page: &mut String, command: &Command, path: &str, shared: &[String])
     let usage = command.clone().render_usage().to_string();
     page.push_str(&format!("\n```text\n{}\n```\n", usage.trim_start_matches("Usage: ")));
 
-    let mut subcommands: Vec<&Command> = command.get_subcommands().filter(|sub| !sub.is_hide_set()).collect();
+    let mut subcommands: Vec<&Command> = subcommands(command).collect();
     if path == "pilot" {
         let by_task = || GROUPS.iter().flat_map(|(_, names)| names.iter());
         subcommands.sort_by_key(|sub| by_task().position(|name| *name == sub.get_name()));
-    }
-    if !subcommands.is_empty() {
-        page.push_str("\n| Command | Description |\n| --- | --- |\n");
-    }
-    for sub in &subcommands {
-        let name = format!("{path} {}", sub.get_name());
-        let about = sub.get_about().map(sentence).unwrap_or_default();
-        page.push_str(&format!("| [`{name}`](#{}) | {} |\n", name.replace(' ', "-"), cell(&about)));
+        page.push_str(&index(&subcommands));
+    } else if !subcommands.is_empty() {
+        page.push_str(&format!("\nCommands: {}.\n", links(path, &subcommands)));
     }
 
     let (common, own): (Vec<&Arg>, Vec<&Arg>) = arguments(command).partition(|arg| shared.contains(&row(arg)));
@@ -102,7 +121,6 @@ fn row(arg: &Arg) -> String {
         (Some(short), Some(_)) => format!("`-{short}`, `{arg}`"),
         (Some(_), None) | (None, _) => format!("`{arg}`"),
     };
-    let variable = arg.get_env().map(|name| format!("`{}`", name.display())).unwrap_or_default();
     let mut text = arg.get_long_help().or(arg.get_help()).map(sentence).unwrap_or_default();
     let mut add = |label: &str, values: Vec<String>| {
         if !values.is_empty() {
@@ -114,7 +132,8 @@ fn row(arg: &Arg) -> String {
         add("Default", arg.get_default_values().iter().map(|value| value.display().to_string()).collect());
     }
     add("Alias", arg.get_visible_aliases().into_iter().flatten().map(|alias| format!("--{alias}")).collect());
-    format!("| {} | {variable} | {} |\n", cell(&name), cell(&text))
+    add("Environment", arg.get_env().iter().map(|name| name.display().to_string()).collect());
+    format!("| {} | {} |\n", cell(&name), cell(&text))
 }
 
 /// Help text with the final full stop that clap removes.
