@@ -1,6 +1,6 @@
 //! What a pilot gossips for status displays only. No decision reads it, and it is the first thing left out of a full report.
 
-use crate::id::OperationId;
+use crate::id::{OperationId, PilotName};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -17,6 +17,9 @@ pub struct StatusOverview {
     /// The requested number of members.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub desired: Option<u32>,
+    /// The ready pods with the label `primary`. Absent in a standby, and if the database has no primary.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub write_endpoints: Option<Vec<PilotName>>,
     /// The current conditions, refusals and waits, in that order. Gossip may shorten the messages and the list.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub notices: Vec<Notice>,

@@ -47,7 +47,7 @@ fn joining() -> StatusOverview {
         ..Notice::default()
     };
     let progress = vec![Estimate { name: operation().operation, percent: 25, seconds_left: Some(190) }];
-    StatusOverview { rack: None, desired: Some(5), notices: vec![wait], progress }
+    StatusOverview { rack: None, desired: Some(5), write_endpoints: None, notices: vec![wait], progress }
 }
 
 /// The coordinator's overview, for a test to change.

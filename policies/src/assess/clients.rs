@@ -1,6 +1,7 @@
 //! Whether the clients of a member that is about to stop have finished, and where new ones go.
 
 use super::primary;
+use crate::reconcile::routing::withholds_label;
 use crate::world::{Context, ObservedState};
 use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
@@ -40,6 +41,27 @@ pub fn labelled_primary(world: &ObservedState) -> Option<&PilotName> {
     let mut labelled = world.pods.iter().filter(|(_, pod)| pod.role == Some(RoleLabel::Primary));
     let (name, _) = labelled.next()?;
     labelled.next().is_none().then_some(name)
+}
+
+/// The pods that the write Service leads to. `None` if it should lead nowhere, as in a standby, or the database has no primary.
+pub fn write_endpoints(world: &ObservedState) -> Option<Vec<PilotName>> {
+    let cx = Context::new((), world, world.record.as_ref()?);
+    if !world.traits.has_primary || cx.record.members.keys().all(|name| withholds_label(&cx, name)) {
+        return None;
+    }
+    let labelled = world.pods.iter().filter(|(_, pod)| pod.role == Some(RoleLabel::Primary));
+    let ready = labelled.filter(|(_, pod)| !pod.is_unready() && !pod.terminating);
+    Some(ready.map(|(name, _)| name.clone()).collect())
+}
+
+/// The primary, if the write Service leads nowhere or to another member. A successor that holds logins is as good as the primary.
+pub fn unrouted_primary(world: &ObservedState) -> Option<&PilotName> {
+    let endpoints = write_endpoints(world)?;
+    let cx = Context::new((), world, world.record.as_ref()?);
+    let primary = primary::current(&cx)?;
+    let takes_writes = |name: &PilotName| name == primary || primary::next(&cx) == Some(name);
+    let is_routed = !endpoints.is_empty() && endpoints.iter().all(takes_writes);
+    if is_routed { None } else { Some(primary) }
 }
 
 /// The member whose decommission is open.

@@ -8,7 +8,7 @@ use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
 
 /// The admin report of a recorded member whose database serves.
-pub(crate) fn serving_report<'a>(cx: &Context<'a>, name: &PilotName) -> Option<&'a AdminReport> {
+pub(crate) fn serving_report<'a, L>(cx: &Context<'a, L>, name: &PilotName) -> Option<&'a AdminReport> {
     let member = cx.record.members.get(name)?;
     let database = &cx.world.live_report(name)?.database;
     let serves = matches!(database.phase, DatabasePhase::Serving | DatabasePhase::Leaving);
@@ -18,14 +18,14 @@ pub(crate) fn serving_report<'a>(cx: &Context<'a>, name: &PilotName) -> Option<&
     cx.world.admin(name)
 }
 
-fn highest_term(cx: &Context<'_>) -> Option<u64> {
+fn highest_term<L>(cx: &Context<'_, L>) -> Option<u64> {
     cx.record.members.keys().filter_map(|name| serving_report(cx, name)?.term).max()
 }
 
 /// The only member that claims to be the primary of the highest term that any member reports.
 ///
 /// A primary that was cut off may go on claiming its old term, so a claim alone is not enough.
-pub(crate) fn current<'a>(cx: &Context<'a>) -> Option<&'a PilotName> {
+pub(crate) fn current<'a, L>(cx: &Context<'a, L>) -> Option<&'a PilotName> {
     let term = highest_term(cx);
     let claims = |report: &AdminReport| report.role == Some(MemberRole::Primary) && report.term == term;
     let mut claimants = cx.record.members.keys().filter(|name| serving_report(cx, name).is_some_and(claims));
@@ -34,7 +34,7 @@ pub(crate) fn current<'a>(cx: &Context<'a>) -> Option<&'a PilotName> {
 }
 
 /// The member that holds logins until it is the primary. It does not count beside a primary that is not handing over.
-pub(crate) fn next<'a>(cx: &Context<'a>) -> Option<&'a PilotName> {
+pub(crate) fn next<'a, L>(cx: &Context<'a, L>) -> Option<&'a PilotName> {
     let mut members = cx.record.members.iter();
     let identity = cx.record.members.keys().find_map(|name| serving_report(cx, name)?.next_primary.as_ref())?;
     // One that is reported as failed may only be slow. If it is not, the report of the hold ends.

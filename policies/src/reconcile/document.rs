@@ -1,5 +1,6 @@
 //! The cluster document in the Kubernetes API: the size that is asked for there, and what people are told there.
 
+use crate::assess::clients::unrouted_primary;
 use crate::assess::rebuild::is_awaited;
 use crate::plan::Rule;
 use crate::plan::condition::REBUILD_NEEDED;
@@ -50,7 +51,9 @@ fn status(world: &ObservedState, document: &DocumentFacts) -> DocumentStatus {
 
     let all_serve = members > 0 && serving == members;
     let lacks_data = record.is_some_and(|record| is_awaited(world, record));
-    let ready = all_serve && !lacks_data && (!world.traits.takes_admin_calls || world.available() == Some(true));
+    let works = all_serve && !lacks_data && (!world.traits.takes_admin_calls || world.available() == Some(true));
+    let unrouted = unrouted_primary(world);
+    let ready = works && unrouted.is_none();
     let why = |name: &PilotName| Some((name.clone(), away_for_a_reason(world, name)?));
     let away = record.into_iter().flat_map(|record| record.members.keys()).filter(|name| !serves(name)).find_map(why);
     let why = away.map_or(String::new(), |(name, why)| format!("; {name}: {why}"));
@@ -58,6 +61,9 @@ fn status(world: &ObservedState, document: &DocumentFacts) -> DocumentStatus {
     let (reason, message) = match record {
         None => ("NotFounded", "the cluster is not initialized yet".to_owned()),
         Some(_) if ready => ("AllServing", counted),
+        Some(_) if works && let Some(primary) = unrouted => {
+            ("PrimaryNotRouted", format!("{counted}, but the write Service does not lead to the primary {primary}"))
+        }
         Some(_) if lacks_data => (REBUILD_NEEDED.name, format!("{counted}, but this datacenter is not rebuilt yet")),
         Some(_) if all_serve => ("Unhealthy", format!("{counted}, but {}", world.wording().unhealthy)),
         Some(_) => ("MembersAway", counted),

@@ -69,7 +69,7 @@ pub(crate) fn follow(cx: &Context<'_>, plan: &mut Plan) -> Result<Option<Plan>, 
 }
 
 /// Whether a pod must stay out of the Services. Before a hand-over, the primary may still refuse its fence.
-fn withholds_label(cx: &Context<'_>, name: &PilotName) -> bool {
+pub(crate) fn withholds_label<L>(cx: &Context<'_, L>, name: &PilotName) -> bool {
     let report = cx.world.admin(name).and_then(|report| report.standby.as_ref());
     if !Entry::SITE.is_readable(cx.record) {
         // Only the members' own copies can tell. A site that serves must still fail over, and a closed one must not open.

@@ -1,6 +1,7 @@
 //! A database with a primary: its labels, hand-overs and switchovers.
 
 mod planned_work;
+mod write_service;
 
 use crate::world::*;
 use policies::assess::clients::OutOfService;

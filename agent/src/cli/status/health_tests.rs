@@ -101,6 +101,32 @@ async fn head_names_the_primary_and_the_newest_commit() {
 }
 
 #[tokio::test]
+async fn cluster_is_healthy_only_if_the_write_service_leads_to_the_primary() {
+    let cases = [
+        (vec![0], "orders is healthy: 3 of 3 members ready"),
+        (vec![], "orders is waiting: the write Service does not lead to the primary orders-0 yet"),
+        (vec![2], "orders is waiting: the write Service leads to orders-2, and the primary is orders-0"),
+        (vec![0, 2], "orders is waiting: the write Service leads to orders-2, and the primary is orders-0"),
+    ];
+    for (endpoints, expected) in cases {
+        let mut cluster = Cluster::new();
+        overview(&mut cluster.state).write_endpoints = Some(endpoints.into_iter().map(name).collect());
+        assert_eq!(cluster.headline().await, expected);
+    }
+}
+
+#[tokio::test]
+async fn switchover_keeps_its_headline_while_the_label_moves() {
+    let mut cluster = Cluster::new();
+    let wait = Notice { message: "waiting for another member to take over".into(), ..Notice::default() };
+    overview(&mut cluster.state).notices.push(wait);
+    for endpoints in [vec![0], vec![0, 2], vec![2]] {
+        overview(&mut cluster.state).write_endpoints = Some(endpoints.into_iter().map(name).collect());
+        assert_eq!(cluster.headline().await, "orders is waiting: waiting for another member to take over");
+    }
+}
+
+#[tokio::test]
 async fn primary_and_commits_are_unknown_while_its_pilot_is_unreachable() {
     let mut cluster = Cluster::new();
     cluster.primary.name = None;

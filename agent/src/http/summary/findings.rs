@@ -129,6 +129,10 @@ pub(super) fn all(state: &StateDocument, admin: &AdminView, namespace: Option<&s
     }
     findings.extend(database_health(admin));
     findings.extend(FencedSite::of(state, admin).as_ref().and_then(FencedSite::wait));
+    // It comes last, because any other wait, such as that for a switchover, explains it.
+    if !is_isolated {
+        findings.extend(writes::unrouted_primary(state, admin));
+    }
     // An open operation may stop all members, and a condition may then be why it does not finish.
     let is_planned = state.operation.is_some() || state.backups.as_ref().is_some_and(|backups| backups.restoring);
     let is_outage = is_outage(state, admin);

@@ -8,6 +8,7 @@ use protocol::admin::MemberRole;
 use protocol::health::{CommitState, HealthReports, MemberHealth, VolumeCondition};
 use protocol::id::PilotName;
 use protocol::overview::Notice;
+use protocol::primary::ROLE_LABEL;
 use protocol::scaling::RuleStatus;
 use protocol::tolerance::SettingsCheck;
 use protocol::view::Liveness;
@@ -228,6 +229,23 @@ pub(super) fn missing_primary(state: &StateDocument, admin: &AdminView) -> Optio
         "an election needs a majority of the members: bring back those that are down, with their volumes"
     };
     Some(Finding::new(level, "no reachable member is the primary", action))
+}
+
+/// The finding for a primary that new clients do not reach.
+///
+/// Each pilot compares the labels with the primary that it sees itself, because the coordinator may not know of an election yet.
+pub(super) fn unrouted_primary(state: &StateDocument, admin: &AdminView) -> Option<Finding> {
+    let primary = admin.writes.primary_name()?;
+    let endpoints = overview(state)?.write_endpoints.as_ref()?;
+    let message = match endpoints.iter().find(|name| *name != primary) {
+        Some(other) => format!("the write Service leads to {other}, and the primary is {primary}"),
+        None if endpoints.is_empty() => format!("the write Service does not lead to the primary {primary} yet"),
+        None => return None,
+    };
+    let action = format!(
+        "wait; if this lasts, check that the pod {primary} is ready, and that only it has the label {ROLE_LABEL}=primary"
+    );
+    Some(Finding::new(Level::Working, message, action))
 }
 
 /// The primary's failed hand-over, while it is recent or the coordinator has work that may wait for it.

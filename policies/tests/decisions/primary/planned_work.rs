@@ -3,7 +3,7 @@
 use super::*;
 
 /// Member 2 hands over to member 0, which holds logins.
-fn holding_logins() -> Cluster {
+pub(super) fn holding_logins() -> Cluster {
     let mut cluster = Cluster::restarting_primary();
     let hand_over = cluster.hand_over(2);
     cluster.attempts(2, &hand_over, None);

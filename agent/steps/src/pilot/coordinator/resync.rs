@@ -35,7 +35,7 @@ impl Pilot {
     /// Whether a pass is due although nothing has asked for one.
     pub(super) fn is_resync_due(&self, now: Timestamp, leading: &Leadership) -> bool {
         let (waited, policy) = (now.since(leading.looked_at), &self.setup.rules.policy);
-        if leading.hurry || leading.routing.unready.is_in_doubt() || leading.rules.is_due(now) {
+        if leading.hurry || leading.routing.is_in_doubt() || leading.rules.is_due(now) {
             return waited >= LOOK_OFTEN;
         }
         // Rules and a cluster resource's status depend on values whose changes start no pass.

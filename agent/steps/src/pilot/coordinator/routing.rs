@@ -2,7 +2,7 @@
 
 use super::leadership::Refused;
 use crate::kubernetes::call::{Answer, Failure};
-use policies::assess::clients::{OutOfService, labelled_primary};
+use policies::assess::clients::{OutOfService, labelled_primary, unrouted_primary};
 use policies::health::UnreadyPrimary;
 use policies::world::{ObservedState, Target};
 use protocol::id::{PilotName, Uid};
@@ -22,6 +22,8 @@ pub(crate) struct Routing {
     pub(crate) unready: UnreadyPrimary,
     /// See [`labelled_primary`].
     pub(crate) labelled_primary: Option<PilotName>,
+    /// The write Service does not lead to the primary.
+    is_unrouted: bool,
     out_of_service: OutOfService,
     refused: BTreeMap<Uid, Refused>,
     /// Label writes in a row that have met a conflict.
@@ -35,6 +37,12 @@ impl Routing {
         world.labels_refused = Refused::lately(now, &self.refused);
         self.out_of_service.follow(now, world);
         self.labelled_primary = labelled_primary(world).cloned();
+        self.is_unrouted = unrouted_primary(world).is_some();
+    }
+
+    /// Whether the pods should be read again soon. Nothing else may report that the primary's pod has become ready.
+    pub(crate) fn is_in_doubt(&self) -> bool {
+        self.is_unrouted || self.unready.is_in_doubt()
     }
 
     /// Pauses the writes to a pod that failed, so that they hold no other decision back.

@@ -5,11 +5,12 @@ use crate::decisions::waits::Wait;
 use crate::kubernetes::call::{Call, EventContent};
 use crate::pilot::{Pilot, Purpose};
 use policies::assess::approval::with_repairs_done;
+use policies::assess::clients::write_endpoints;
 use policies::operation::restart::pods_to_update;
 use policies::plan::{Action, Decision, Plan, Reason, Rule, Verdict};
 use policies::world::ObservedState;
 use protocol::epoch::Epoch;
-use protocol::id::OperationId;
+use protocol::id::{OperationId, PilotName};
 use protocol::overview::{Notice, STALLED, StatusOverview};
 use protocol::record::{Approval, Condition};
 use protocol::time::Timestamp;
@@ -40,6 +41,7 @@ const SHOULD_END: [Rule; 14] = [
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Review {
     desired: Option<u32>,
+    write_endpoints: Option<Vec<PilotName>>,
     conditions: Vec<Notice>,
     /// Counted only in a pass that acts between two operations. Any other pass reports its operation, or why it waits.
     pods_to_update: usize,
@@ -85,7 +87,8 @@ impl Pilot {
             .chain(&review.backup.estimate)
             .cloned()
             .collect();
-        StatusOverview { rack, desired: review.desired, notices, progress }
+        let write_endpoints = review.write_endpoints.clone();
+        StatusOverview { rack, desired: review.desired, write_endpoints, notices, progress }
     }
 
     /// Updates the overview after a reconcile pass. A plan without an action may get one that sets or clears `Stalled`.
@@ -94,6 +97,7 @@ impl Pilot {
         let review = &mut leadership.review;
         let is_first_pass = review.desired.is_none();
         review.desired = Some(world.requested_size().unwrap_or_else(|| world.wanted()));
+        review.write_endpoints = write_endpoints(world);
         review.pods_to_update = match (&plan.act, &plan.operation) {
             (Some(_), None) => pods_to_update(world, self.setup.rules.limits),
             (None, _) | (_, Some(_)) => 0,
