@@ -57,6 +57,8 @@ class Row:
     refused: int = 0
     # For each round, the errors that lost no work: at a transaction's first statement, or after its commit.
     early: list[int] = field(default_factory=list)
+    # For each round, the connections to the pods of the pooler that it has replaced.
+    on_replaced_poolers: list[int] = field(default_factory=list)
     # These are also counted under their phase.
     denied: int = 0
     # Clients that did not commit again after the step.
@@ -64,7 +66,7 @@ class Row:
     wait: float = 0
     messages: Counter[str] = field(default_factory=Counter)
 
-    def add_round(self, transactions: list[Transaction], work: Work, stalled: int) -> None:
+    def add_round(self, transactions: list[Transaction], work: Work, stalled: int, on_replaced_poolers: int) -> None:
         phases = Counter(done.phase for done in transactions)
         failures = [done for done in transactions if done.phase]
         texts = [f"{failed.code} {failed.message}" for failed in failures]
@@ -72,6 +74,7 @@ class Row:
         self.aborted += phases["later"] + phases["commit"]
         self.refused += phases["connect"]
         self.early.append(phases["first"] + phases["release"])
+        self.on_replaced_poolers.append(on_replaced_poolers)
         self.denied += sum(bool(READ_ONLY.search(text) or UNAUTHORIZED.search(text)) for text in texts)
         self.stalled += stalled
         self.wait = max(self.wait, longest_wait(transactions, PAUSES[work]))
@@ -122,13 +125,15 @@ class Report:
         """`reader_moves` is how often a round can take a reader's member away. Waits depend on the machine."""
         missed = [f"{self.cut_off} readers were cut off"] if self.cut_off else []
         for (route, application), row in self.rows.items():
-            allowed = CLIENTS * {WRITES: 1, READS: reader_moves}.get(route, 0)
+            direct = CLIENTS * {WRITES: 1, READS: reader_moves}.get(route, 0)
+            rounds = zip(row.early, row.on_replaced_poolers, strict=True)
+            surplus = max(early - direct - pooled for early, pooled in rounds)
             counts = {
                 "aborted transactions": row.aborted,
                 "refused connections": row.refused,
                 "read-only or unauthorized errors": row.denied,
                 "stalled clients": row.stalled,
-                f"early errors beyond {allowed} in one round": max(row.early) - allowed,
+                "early errors in one round beyond one for each connection that had to close": surplus,
             }
             missed += [f"{route.name}, {application}: {count} {what}" for what, count in counts.items() if count > 0]
         return missed

@@ -2,6 +2,7 @@
 
 import re
 import time
+from collections import Counter
 from collections.abc import Callable
 from contextlib import ExitStack, closing
 from dataclasses import dataclass
@@ -32,6 +33,8 @@ ROUTES = {"postgresql": [WRITES, READS, POOLER, POOLED_READS], "mysql": [WRITES,
 AFTERMATH = 5
 # Twice the time for which HikariCP and psycopg's pool wait for a connection.
 RECOVERY = 60
+# A state in /proc/net/tcp.
+ESTABLISHED = "01"
 
 
 @dataclass(frozen=True)
@@ -59,6 +62,19 @@ SESSION_QUERIES = {
 
 def with_role(cluster: Cluster, role: str) -> list[Any]:
     return [pod for pod in cluster.pods() if pod["metadata"]["labels"].get("pilotmesh.io/role") == role]
+
+
+def pooler_pods(cluster: Cluster) -> list[str]:
+    return cluster.run(
+        "kubectl get pods -l pilotmesh.io/pooler-of=orders -o jsonpath={.items[*].metadata.name}"
+    ).split()
+
+
+def pooler_connections(cluster: Cluster, pod: str) -> Counter[int]:
+    """Counts a pod's established connections by their local port. A client of a Service does not know its pod."""
+    table = run_line(f"kubectl -n {cluster.namespace} exec {pod} -c pooler -- sh -c 'cat /proc/net/tcp*'")
+    sockets = [line.split() for line in table.splitlines()]
+    return Counter(int(local.split(":")[1], 16) for _, local, _, state, *_ in sockets if state == ESTABLISHED)
 
 
 def await_commits(applications: list[Application], seconds: int) -> list[int]:
@@ -92,8 +108,18 @@ class Benchmark:
         routes = ROUTES.get(cluster.name, [DRIVER_WRITES, DRIVER_READS])
         self.targets = {route: target(cluster, route) for route in routes}
 
-    def measure(self, title: str, step: Callable[[], object], prepare: Callable[[], object] = lambda: None) -> Report:
-        """Prints the results, and checks that no commit was lost. No application runs during `prepare`."""
+    def measure(
+        self,
+        title: str,
+        step: Callable[[], object],
+        prepare: Callable[[], object] = lambda: None,
+        replaces_poolers: bool = False,
+    ) -> Report:
+        """Prints the results, and checks that no commit was lost. No application runs during `prepare`.
+
+        With `replaces_poolers`, each connection to a pod of the pooler that ends may fail once, between transactions.
+        No connection can move to another pod, and a pool keeps it for far longer than the default `pooler.grace`.
+        """
         report = Report()
         try:
             for number in range(1, self.rounds + 1):
@@ -102,7 +128,7 @@ class Benchmark:
                     prepare()
                     self.await_healthy()
                     note(f"{title}: round {number} of {self.rounds}, with {' and '.join(group)}")
-                    self.run_round(group, step, report)
+                    self.run_round(group, step, report, replaces_poolers and POOLER in self.targets)
         finally:
             print(f"\n{self.cluster.name}, {title}, rounds: {self.rounds}\n\n{report}")
         lost = report.acknowledged - set(re.findall(r"[\w-]+", self.read_keys()))
@@ -121,7 +147,7 @@ class Benchmark:
         token = run_line(f"kubectl -n {self.cluster.namespace} create token user --duration=3h")
         self.cluster.run(f"kubectl config set-credentials user --token={token}")
 
-    def run_round(self, group: list[str], step: Callable[[], object], report: Report) -> None:
+    def run_round(self, group: list[str], step: Callable[[], object], report: Report, replaces_poolers: bool) -> None:
         """New pools, so that each round starts with its readers spread over the replicas."""
         cluster = self.cluster
         applications = {}
@@ -139,6 +165,8 @@ class Benchmark:
                 evidence = f"{application.transactions()[-1:]} {application.log.read_text()[-2000:]}"
                 assert not count, f"{route.name}, {name}: {count} clients cannot commit before the step: {evidence}"
             readers = {pod["metadata"]["uid"]: self.sessions(pod) for pod in self.read_replicas()}
+            poolers = pooler_pods(cluster) if replaces_poolers else []
+            connections = {pod: pooler_connections(cluster, pod) for pod in poolers}
 
             begun = time.time()
             step()
@@ -152,9 +180,14 @@ class Benchmark:
                     report.bystanders += before
                     report.cut_off += before - self.sessions(pod, mark)[1]
 
+        replaced = set(poolers) - set(pooler_pods(cluster)) if poolers else set()
+        closed = sum((connections[pod] for pod in replaced), Counter[int]())
         for ((route, name), application), count in zip(applications.items(), stalled, strict=True):
             transactions = application.transactions()
-            report.rows[route, name].add_round([done for done in transactions if done.end > begun], route.work, count)
+            during = [done for done in transactions if done.end > begun]
+            # A group that uses the pooler has one application, so all connections to a port are its own.
+            pooled = closed[route.port or cluster.database.port] if route in (POOLER, POOLED_READS) else 0
+            report.rows[route, name].add_round(during, route.work, count, pooled)
             if route.work == "write":
                 report.acknowledged.update(done.key for done in transactions if done.is_committed)
 

@@ -171,7 +171,7 @@ def test_node_drain(benchmark: Benchmark) -> None:
         cluster.run("pilot wait -n shop orders")
         await_pooler(cluster)
 
-    check_aims(benchmark.measure("node drain", drain, isolate_primary))
+    check_aims(benchmark.measure("node drain", drain, isolate_primary, replaces_poolers=True))
 
 
 def test_scale_in(benchmark: Benchmark) -> None:
@@ -198,7 +198,7 @@ def test_pilot_upgrade(benchmark: Benchmark) -> None:
         eventually("the new pilots", lambda: all_run(wanted))
         await_pooler(cluster)
 
-    check_aims(benchmark.measure("upgrade of the pilots", upgrade))
+    check_aims(benchmark.measure("upgrade of the pilots", upgrade, replaces_poolers=True))
 
 
 @pytest.mark.databases("postgresql")
@@ -209,7 +209,8 @@ def test_pooler_replacement(benchmark: Benchmark) -> None:
         cluster.run("kubectl rollout restart deployment orders-pooler")
         await_pooler(cluster)
 
-    check_aims(benchmark.measure("replacement of the pooler's pods", replace), reader_moves=0)
+    report = benchmark.measure("replacement of the pooler's pods", replace, replaces_poolers=True)
+    check_aims(report, reader_moves=0)
 
 
 @pytest.mark.databases("postgresql", "mysql")
