@@ -11,7 +11,7 @@ import pytest
 
 # The helpers have assertions too.
 pytest.register_assert_rewrite(
-    "adopt", "damage", "drivers", "imports", "restores", "secure", "standby", "support", "top", "users"
+    "adopt", "damage", "drivers", "imports", "restores", "secure", "standby", "support", "switchovers", "top", "users"
 )
 
 MODES = ["deployment", "hold", "benchmark", "runbook", "autoscale", "maintenance", "resize", "production"]

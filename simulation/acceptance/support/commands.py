@@ -52,7 +52,7 @@ def refusal(attempt: Callable[..., object], *arguments: object) -> str:
     return ""
 
 
-def eventually[T](what: str, check: Callable[[], T | None], seconds: int = 300, pause: int = 1) -> T:
+def eventually[T](what: str, check: Callable[[], T | None], seconds: int = 300, pause: float = 1) -> T:
     """The first result that is true."""
     deadline = time.monotonic() + seconds
     last = ""

@@ -77,6 +77,11 @@ impl Database {
         self.suite(&format!("cheap-restores-{self}"), about).run(self.python("restores", ""))
     }
 
+    pub(crate) fn switchovers(self) -> Suite {
+        let about = "switchovers that meet a slow coordinator, a failure or an awkward client, on real servers";
+        self.suite(&format!("switchovers-{self}"), about).run(self.python("switchovers", ""))
+    }
+
     pub(crate) fn drivers(self, about: &str) -> Suite {
         self.suite(&format!("{self}-drivers"), about).run(self.python("drivers", ""))
     }

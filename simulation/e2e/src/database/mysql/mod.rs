@@ -37,6 +37,7 @@ pub(crate) fn suites() -> Vec<Suite> {
         Mysql.slow_replicas(),
         Mysql.damaged_file(),
         Mysql.cheap_restores(),
+        Mysql.switchovers(),
         Mysql.drivers("real MySQL: a user's Secret in Python, Node.js, Java and Go drivers"),
         Mysql.restored_users(),
         Mysql.import(

@@ -125,6 +125,7 @@ pub(crate) fn suites() -> Vec<Suite> {
         Postgresql.top(3),
         Postgresql.damaged_file(),
         Postgresql.cheap_restores(),
+        Postgresql.switchovers(),
         Postgresql.drivers(
             "real PostgreSQL: a user's Secret in Python, Node.js, Java and Go drivers, also through the pooler",
         ),

@@ -1,0 +1,1 @@
+"""Switchovers that meet a slow coordinator, a failure or an awkward client."""
