@@ -26,9 +26,13 @@ pub(crate) const ACTIVE: &str = "pilotmesh pooler";
 pub(crate) const PAUSED: &str = "pilotmesh pooler, paused";
 /// That of the supervisor's session on a primary that is about to stop.
 const HANDING_OVER: &str = "pilotmesh hand-over";
+/// The same while that primary still waits for its successor.
+const ANNOUNCING: &str = "pilotmesh hand-over, announced";
 /// How long it waits for its open transactions. After that, the supervisor treats its sessions like any others.
 const PAUSE_WITHIN: Duration = Duration::from_secs(5);
 const POLL_EVERY: Duration = Duration::from_millis(200);
+/// The primary's other clients wait from the start of its drain, and so also for the time that a pooler needs to notice it.
+const POLL_IF_ANNOUNCED_EVERY: Duration = Duration::from_millis(20);
 const CONFIGURE_EVERY: Duration = Duration::from_secs(2);
 /// A member that does not answer must not delay the next search.
 const SEARCH_WITHIN: Duration = Duration::from_secs(2);
@@ -76,10 +80,29 @@ pub(crate) fn request_pause() -> String {
     format!("SET application_name = '{HANDING_OVER}'")
 }
 
-async fn is_pause_requested(session: &Connection) -> Result<bool, SqlError> {
-    let query =
-        format!("SELECT FROM pg_stat_activity WHERE usename = '{SUPERVISOR}' AND application_name = '{HANDING_OVER}'");
-    Ok(!session.rows(&query).await?.is_empty())
+/// A statement for a supervisor that will request a pause within seconds. The poolers then react to that sooner.
+pub(crate) fn announce_pause() -> String {
+    format!("SET application_name = '{ANNOUNCING}'")
+}
+
+/// What a server's supervisor wants of the poolers.
+#[derive(Debug, Clone, Copy, PartialEq)]
+enum Pause {
+    None,
+    Announced,
+    Requested,
+}
+
+async fn wanted_pause(session: &Connection) -> Result<Pause, SqlError> {
+    let query = format!(
+        "SELECT application_name = '{HANDING_OVER}' FROM pg_stat_activity \
+         WHERE usename = '{SUPERVISOR}' AND application_name IN ('{HANDING_OVER}', '{ANNOUNCING}') ORDER BY 1 DESC"
+    );
+    Ok(match session.rows(&query).await?.first() {
+        None => Pause::None,
+        Some(row) if row.flag(0) => Pause::Requested,
+        Some(_) => Pause::Announced,
+    })
 }
 
 async fn announce(session: &Connection, state: &str) -> Result<(), SqlError> {
@@ -154,7 +177,8 @@ impl Pooler {
                 bouncer.configure(self, &address.ip().to_string(), &self.read_logins()).await?;
                 configured = Some(Instant::now());
             }
-            let state = if is_pause_requested(session).await? { PAUSED } else { ACTIVE };
+            let pause = wanted_pause(session).await?;
+            let state = if pause == Pause::Requested { PAUSED } else { ACTIVE };
             if state != announced {
                 if state == PAUSED {
                     // In session mode, a pause waits until all clients have disconnected.
@@ -168,7 +192,7 @@ impl Pooler {
                 }
                 announced = state;
             }
-            sleep(POLL_EVERY).await;
+            sleep(if pause == Pause::Announced { POLL_IF_ANNOUNCED_EVERY } else { POLL_EVERY }).await;
         }
     }
 

@@ -3,7 +3,7 @@
 //! A member has left that Service before it closes sessions. It then asks the poolers to give up theirs.
 
 use super::bouncer::{Bouncer, Side};
-use super::{ACTIVE, CONFIGURE_EVERY, PAUSED, POLL_EVERY, Pooler, announce, is_pause_requested};
+use super::{ACTIVE, CONFIGURE_EVERY, PAUSED, POLL_EVERY, Pause, Pooler, announce, wanted_pause};
 use crate::container::TaskError;
 use crate::sql::SqlError;
 use std::collections::BTreeMap;
@@ -46,7 +46,7 @@ async fn leave_on_request(pooler: &Pooler, member: SocketAddr) -> Result<Infalli
     let session = pooler.log_in(member, &pooler.read_logins()).await?;
     let mut announced = "";
     loop {
-        let state = if is_pause_requested(&session).await? { PAUSED } else { ACTIVE };
+        let state = if wanted_pause(&session).await? == Pause::Requested { PAUSED } else { ACTIVE };
         if state != announced {
             // No reads go to a primary.
             if state == PAUSED && session.row("SELECT pg_is_in_recovery()").await?.flag(0) {

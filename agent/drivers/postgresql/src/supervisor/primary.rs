@@ -11,6 +11,7 @@ use super::waiting::{Pace, Unchanged, showing_progress};
 use super::{accounts, database, early_start, refused, resignation, slots, succession, tablespaces, timelines};
 use crate::access::PRIVATE;
 use crate::container::{TaskError, failed};
+use crate::pooler::announce_pause;
 use crate::sql::SqlError;
 use crate::version::commits_alone_at_start;
 use crate::volume::Files;
@@ -191,6 +192,10 @@ pub(super) async fn resign(server: &Server) {
             tracing::warn!(%error, "cannot take a checkpoint before the shutdown");
         }
         session.close();
+        let has_successor = server.successor.borrow().is_some();
+        if has_successor && let Err(error) = last.rows(&announce_pause()).await {
+            tracing::warn!(%error, "cannot announce the switchover to the poolers");
+        }
         if succession::await_successor(server).await
             && let Err(error) = last.rows("CHECKPOINT").await
         {
