@@ -3,7 +3,7 @@
 use super::LauncherClient;
 use crate::driver::registry;
 use driver_core::{BoxFuture, ToolError, ToolRunner};
-use protocol::launcher::{Ask, Program, Reply, ToolOutcome};
+use protocol::launcher::{Ask, LauncherStatus, Program, Reply, ToolOutcome};
 use protocol::time::Millis;
 use std::io;
 use std::sync::Arc;
@@ -29,7 +29,7 @@ impl ToolRunner for LauncherClient {
             let Reply::Status(launcher) = self.ask_for(program, Ask::Watch).await? else {
                 return Err(refused(program, "unexpected reply"));
             };
-            if launcher.version.as_deref() == Some(env!("CARGO_PKG_VERSION")) {
+            if is_own_version(&launcher) {
                 return self.run(program, timeout).await;
             }
             let task = self.on_own_binary(program).await.map_err(|error| {
@@ -42,6 +42,14 @@ impl ToolRunner for LauncherClient {
             self.run(&task, timeout).await
         })
     }
+
+    fn has_own_version(&self) -> BoxFuture<'_, bool> {
+        Box::pin(async { matches!(self.ask(Ask::Watch).await, Ok(Reply::Status(status)) if is_own_version(&status)) })
+    }
+}
+
+fn is_own_version(launcher: &LauncherStatus) -> bool {
+    launcher.version.as_deref() == Some(env!("CARGO_PKG_VERSION"))
 }
 
 impl LauncherClient {

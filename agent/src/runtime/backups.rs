@@ -50,11 +50,7 @@ impl Worker {
                     _ = aborted => Err(Failure::transient("aborted")),
                 }
             };
-            let runtime = tokio::runtime::Builder::new_current_thread()
-                .max_blocking_threads(BLOCKING_THREADS)
-                .enable_all()
-                .build();
-            let result = runtime.map_err(Failure::transient).and_then(|runtime| runtime.block_on(work));
+            let result = runtime().and_then(|runtime| runtime.block_on(work));
             let step = run.as_ref().map_or_else(|| "cleaning up".to_owned(), describe);
             match &result {
                 Ok(_) => tracing::info!(step, "backup step finished"),
@@ -138,6 +134,12 @@ impl Worker {
             tracing::warn!("the declared users cannot log in until the primary's pilot has applied them");
         }
     }
+}
+
+/// The runtime of one transfer, on the thread that calls it.
+pub(super) fn runtime() -> Result<tokio::runtime::Runtime> {
+    let mut builder = tokio::runtime::Builder::new_current_thread();
+    builder.max_blocking_threads(BLOCKING_THREADS).enable_all().build().map_err(Failure::transient)
 }
 
 fn unknown(what: &str) -> Failure {

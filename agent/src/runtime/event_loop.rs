@@ -431,7 +431,7 @@ impl<M: Machine> Agent<M> {
     }
 
     /// Always updates the target, but wakes the probe task only for another kind of process state, another host ID, news in an
-    /// idle cluster, or the start of an operation.
+    /// idle cluster, the start of an operation, or the start or end of a preload.
     fn update_probe_target(&self) {
         let status = self.launcher_status.as_ref();
         let new = Watched {
@@ -440,11 +440,13 @@ impl<M: Machine> Agent<M> {
             launcher: status.map(|status| status.life),
             operation_is_open: self.pilot.operation_is_open(self.now()),
             is_idle: self.is_idle,
+            preload: self.executor.preloads.progress(),
         };
         self.probe_target.send_if_modified(|old| {
             let kind = |target: &Watched| target.process.as_ref().map(discriminant);
             let wake = kind(old) != kind(&new)
                 || old.identity != new.identity
+                || old.preload.is_some() != new.preload.is_some()
                 || (old.is_idle && !new.is_idle)
                 || (new.operation_is_open && !old.operation_is_open);
             *old = new;

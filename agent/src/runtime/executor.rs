@@ -3,6 +3,7 @@
 use super::api::Api;
 use super::driver_mesh::DriverMesh;
 use super::member::{self, Place};
+use super::preload::Preloads;
 use super::{backups, jobs, log_text};
 use crate::access::import::ImportStore;
 use crate::caught::caught;
@@ -54,6 +55,7 @@ pub(super) struct Executor<M> {
     pub(super) stored_state: Arc<ImportStore>,
     /// Whether this member, as the primary, has applied the declared users.
     pub(super) users_are_settled: watch::Receiver<bool>,
+    pub(super) preloads: Preloads,
     pub(super) start_gate: member::StartGate,
     pub(super) protection: super::protection::ProtectionGuard,
 }
@@ -208,7 +210,7 @@ impl<M: Machine> Executor<M> {
         });
     }
 
-    fn run_action(&self, id: u64, act: LocalAct) {
+    fn run_action(&mut self, id: u64, act: LocalAct) {
         let (place, driver, launcher) = (self.place.clone(), self.driver.clone(), self.launcher.clone());
         let (machine, events) = (self.machine.clone(), self.events.clone());
         let seeds = self.seeds(&act);
@@ -217,7 +219,9 @@ impl<M: Machine> Executor<M> {
         let action = log_text::action(&act);
         tracing::info!(act = action, "running a database action");
         let stopping = if act == LocalAct::DrainAndStop { self.cluster.clone() } else { None };
+        let preloaded = self.preloads.before(&act, &launcher);
         self.driver_runtime.spawn(async move {
+            preloaded.await;
             if let Some(cluster) = stopping {
                 super::last_commits::archive(driver.clone(), &launcher, cluster, place.address).await;
             }

@@ -25,6 +25,7 @@ mod member;
 mod mesh_view;
 mod policy_file;
 mod policy_sharing;
+mod preload;
 mod protection;
 mod restore_pin;
 mod rights;

@@ -112,6 +112,7 @@ pub(super) async fn start<M: Machine>(
     let driver_mesh = DriverMesh::start(driver, settings.address, pod, &streams, &driver_runtime);
     let users_are_settled = tokio::sync::watch::Sender::default();
     let protection = ProtectionGuard::new(settings, driver, account.client.clone());
+    let stored_state = Arc::new(ImportStore::new(&account.client, &settings.namespace, &settings.set));
     let executor = Executor {
         machine: machine.clone(),
         streams,
@@ -127,7 +128,8 @@ pub(super) async fn start<M: Machine>(
         peers: Peers::default(),
         backup_call: None,
         cluster: None,
-        stored_state: Arc::new(ImportStore::new(&account.client, &settings.namespace, &settings.set)),
+        preloads: super::preload::Preloads::new(settings.pod.clone(), driver.clone(), Arc::clone(&stored_state)),
+        stored_state,
         users_are_settled: users_are_settled.subscribe(),
         start_gate: super::member::StartGate::default(),
         protection: protection.clone(),
@@ -393,6 +395,7 @@ fn spawn_probes<M: Machine>(executor: &Executor<M>, durable: &Durable) -> watch:
         launcher: None,
         operation_is_open: false,
         is_idle: false,
+        preload: None,
     });
     executor.driver_runtime.spawn(member::keep_looking(
         executor.machine.clone(),

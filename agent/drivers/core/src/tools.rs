@@ -24,6 +24,11 @@ pub trait ToolRunner: Send + Sync {
     ) -> BoxFuture<'a, Result<ToolOutcome, ToolError>> {
         self.run(program, timeout)
     }
+
+    /// Whether the database's own programs, such as its start, run with the agent's version. False if that is not known.
+    fn has_own_version(&self) -> BoxFuture<'_, bool> {
+        Box::pin(async { false })
+    }
 }
 
 /// A tool's outcome is not known.

@@ -40,6 +40,9 @@ pub enum Action {
     CatchUp(Upstream),
     /// Copy a base backup with its WAL **beside** the data directory, connecting with `target_session_attrs=primary`.
     /// Ends as [`Outcome::Copied`].
+    ///
+    /// A member that has never had data may instead take any consistent data of its lineage, and report the upstream's term. It
+    /// is then like a learner that cloned earlier, and has been down since.
     Clone {
         /// Where to copy from.
         upstream: Upstream,

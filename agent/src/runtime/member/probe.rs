@@ -6,7 +6,7 @@ use crate::launch_client::LauncherClient;
 use crate::machine::Machine;
 use crate::runtime::volume::{Reader, Wanted};
 use driver_core::{Driver, Look, ToolRunner};
-use protocol::database::{DatabasePhase, DatabaseState};
+use protocol::database::{DatabasePhase, DatabaseState, Progress};
 use protocol::id::DatabaseIdentity;
 use protocol::launcher::ProcessState;
 use std::net::IpAddr;
@@ -42,6 +42,8 @@ pub(crate) struct Watched {
     pub(crate) operation_is_open: bool,
     /// Whether the database serves and no pilot has had news for a while.
     pub(crate) is_idle: bool,
+    /// How far a running preload is.
+    pub(crate) preload: Option<Progress>,
 }
 
 /// Runs [`look`], and restarts it after a panic. The database's phase is unknown until the next probe.
@@ -109,7 +111,7 @@ async fn look(
             }
             Some(process @ (ProcessState::Held | ProcessState::Stopped | ProcessState::Backoff { .. })) => {
                 board.set_figures(Vec::new());
-                let stopped = driver.stopped();
+                let stopped = DatabaseState { streaming: now.preload, ..driver.stopped() };
                 // They say why a start is refused.
                 board.set_ring_details(driver.ring_details());
                 if events.send(Event::Database { state: Box::new(stopped), admin: None }).await.is_err() {
@@ -260,6 +262,7 @@ mod tests {
             launcher: None,
             operation_is_open: false,
             is_idle: false,
+            preload: None,
         };
         let running = |pid| of(ProcessState::Running { pid, since: Millis(0) });
         let (tell, watched) = watch::channel(running(1));
@@ -304,6 +307,7 @@ mod tests {
             launcher: None,
             operation_is_open: false,
             is_idle: false,
+            preload: None,
         };
         let (tell, watched) = watch::channel(of(ProcessState::Running { pid: 1, since: Millis(0) }));
         let address = IpAddr::from([127, 0, 0, 1]);

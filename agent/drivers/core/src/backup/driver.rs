@@ -2,7 +2,7 @@
 
 use crate::JobContext;
 use crate::backup::log::LogSource;
-use crate::backup::{BackupSettings, Meter, Result};
+use crate::backup::{BackupSettings, Meter, Result, preload};
 use futures_util::future::LocalBoxFuture;
 use protocol::backup::{Failure, StepResult};
 use protocol::restore::RestoreStep;
@@ -52,6 +52,11 @@ pub trait BackupDriver {
 
     /// Follows another cluster's log archive.
     fn standby(&self) -> Option<&dyn crate::standby::StandbyDriver> {
+        None
+    }
+
+    /// `None` if the members always clone the first one after a restore. Must not block.
+    fn preload_layout(&self) -> Option<preload::Layout<'_>> {
         None
     }
 

@@ -30,6 +30,7 @@ pub mod notes;
 pub mod offline;
 mod packer;
 mod pages;
+pub mod preload;
 mod prune;
 mod remedy;
 mod repository;

@@ -6,11 +6,11 @@
 use super::drill::{self, Drills, NOTE};
 use super::log::LogSource;
 use super::single::{self, Snapshots, Task};
-use super::{Backup, BackupSettings, Meter, Repository, Result, Workspace};
+use super::{Backup, BackupSettings, Meter, Repository, Result, Workspace, preload};
 use crate::standby::StandbyDriver;
 use crate::{BackupDriver, JobContext};
 use futures_util::future::LocalBoxFuture;
-use protocol::backup::StepResult;
+use protocol::backup::{BackupTask, StepResult};
 use protocol::launcher::Program;
 use protocol::restore::RestoreStep;
 use std::net::IpAddr;
@@ -52,6 +52,16 @@ pub trait Restores: Snapshots + Drills {
     /// See [`BackupDriver::standby`].
     fn standby(&self) -> Option<&dyn StandbyDriver> {
         None
+    }
+
+    /// See [`BackupDriver::preload_layout`].
+    fn preload_layout(&self) -> Option<preload::Layout<'_>> {
+        None
+    }
+
+    /// Whether other members can run on a copy of the data that a restore has staged.
+    fn has_staged_portable_data(&self) -> bool {
+        true
     }
 
     /// Runs a step of a backup, a verification or a deletion.
@@ -124,6 +134,10 @@ impl<D: Restores> BackupDriver for Backups<D> {
         self.driver.standby()
     }
 
+    fn preload_layout(&self) -> Option<preload::Layout<'_>> {
+        self.driver.preload_layout()
+    }
+
     fn clean_up<'a>(&'a self, context: JobContext<'a>) -> LocalBoxFuture<'a, Result<()>> {
         Box::pin(async move {
             drill::discard(&self.driver).await?;
@@ -139,7 +153,16 @@ async fn restore_step<D: Restores>(task: &Task<'_, D>, step: RestoreStep) -> Res
     let notes = match step {
         RestoreStep::Pin => return D::pin(task).await,
         RestoreStep::Plan => D::plan(task).await?,
-        RestoreStep::Fetch => D::stage(task).await?,
+        RestoreStep::Fetch => {
+            let notes = D::stage(task).await?;
+            if let Some(layout) = task.driver.preload_layout()
+                && followers(task).await > 0
+                && task.driver.has_staged_portable_data()
+            {
+                preload::publish(task, &layout, started.elapsed()).await;
+            }
+            notes
+        }
         RestoreStep::Recheck if is_whole => D::recheck(task).await.map(|()| Vec::new())?,
         RestoreStep::Recheck => run_task(task, "check-part").await?,
         RestoreStep::Load if !is_whole => run_task(task, "switch-part").await?,
@@ -155,6 +178,16 @@ async fn restore_step<D: Restores>(task: &Task<'_, D>, step: RestoreStep) -> Res
     };
     tracing::info!(%step, took = ?started.elapsed(), "finished a step of the restore");
     Ok(StepResult::of_notes(notes))
+}
+
+/// The number of members that may preload what this task stages. Another version's start may know nothing of preloads.
+pub async fn followers<D>(task: &Task<'_, D>) -> usize {
+    let work = &task.run.task.work;
+    let is_full_restore = matches!(work, BackupTask::Restore { .. }) && work.is_whole();
+    if !is_full_restore || !task.context.tools.has_own_version().await {
+        return 0;
+    }
+    task.run.ring.len().saturating_sub(1)
 }
 
 /// Runs the driver's task of this name in the database's container, and returns its notes.

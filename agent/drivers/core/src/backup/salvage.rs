@@ -8,7 +8,7 @@ use super::log::fallback::earlier_base;
 use super::notes::listed;
 use super::single::Task;
 use super::staging::{OPENED, Staging};
-use super::{Result, Workspace, io_failure, name_matches};
+use super::{Result, Workspace, io_failure, name_matches, preload};
 use crate::volume::Volume;
 use policies::job::backup::mark::target_flag;
 use protocol::backup::{BackupTask, Failure};
@@ -91,6 +91,9 @@ impl<'a> Salvage<'a> {
         }
         let bytes = downloaded?;
         tracing::info!(bytes, "took from the live data what it shares with the backup");
+        if self.work.is_whole() {
+            preload::note_download(staging).map_err(io_failure("list", &data))?;
+        }
         if found.is_empty() {
             return self.workspace.save(FINDING, &None::<Finding>);
         }

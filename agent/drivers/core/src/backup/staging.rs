@@ -1,6 +1,6 @@
 //! A directory beside the live data, which the agent and a task in the database's container work in by turns.
 
-use super::{Result, Workspace, io_failure};
+use super::{Result, Workspace, io_failure, preload};
 use crate::volume::{ORDINARY, Volume, if_found};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -74,6 +74,7 @@ impl<'a> Staging<'a> {
         // The private server works on the downloaded files themselves.
         if self.has(OPENED).map_err(failed)? {
             self.volume.remove_file(&self.path("ready")).map_err(failed)?;
+            self.volume.remove_file(&self.path(preload::DOWNLOADED)).map_err(failed)?;
             self.volume.remove_all(&self.data()).map_err(failed)?;
             self.volume.sync_directory(&self.directory).map_err(failed)?;
             self.volume.remove_file(&self.path(OPENED)).map_err(failed)?;

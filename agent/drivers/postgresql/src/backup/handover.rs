@@ -15,6 +15,8 @@ use serde::{Deserialize, Serialize};
 pub(crate) const ORDER: &str = "order";
 /// Exists once the live cluster may have staged databases.
 pub(crate) const LOADING: &str = "loading";
+/// The number of members that may preload the restored data.
+pub(crate) const FOLLOWERS: &str = "followers";
 
 /// The live database that may have staged schemas.
 pub(crate) const TABLES_IN: &str = "tables-in";

@@ -2,7 +2,7 @@
 
 use super::description::Description;
 use super::files::{self, CONTROL, RESERVE, WAL};
-use super::handover::{LOADING, ORDER, Order, PROGRESS, staging};
+use super::handover::{FOLLOWERS, LOADING, ORDER, Order, PROGRESS, staging};
 use super::omitted::Omissions;
 use super::part::Part;
 use super::{Task, snapshot};
@@ -12,10 +12,10 @@ use driver_core::JobContext;
 use driver_core::backup::download::Reader;
 use driver_core::backup::format::File;
 use driver_core::backup::log::LogSource;
-use driver_core::backup::runner::{NO_REPLAY_NOTE, Restores, notes_of, staged_bytes};
+use driver_core::backup::runner::{NO_REPLAY_NOTE, Restores, followers, notes_of, staged_bytes};
 use driver_core::backup::single::only_member;
 use driver_core::backup::staging::Staging;
-use driver_core::backup::{Backup, Meter, Repository, Result, Salvage, io_failure, note_replay, with_finding};
+use driver_core::backup::{Backup, Meter, Repository, Result, Salvage, io_failure, note_replay, preload, with_finding};
 use driver_core::standby::{StandbyDriver, has_fence};
 use election::{Lsn, VoterId};
 use policies::job::backup::time;
@@ -189,6 +189,16 @@ impl Restores for Postgresql {
         Some(self)
     }
 
+    fn preload_layout(&self) -> Option<preload::Layout<'_>> {
+        let files = &self.files;
+        Some(preload::Layout {
+            restore: staging(files, Reseed::Restore),
+            preload: Staging::new(files.volume(), files.staging_dir(preload::KIND), preload::KIND),
+            live: &files.data_dir,
+            is_shared: |path| !path.starts_with("pg_replslot/"),
+        })
+    }
+
     /// Adds what the page checksums have shown. A damaged backup displaces no other.
     async fn step(task: &Task<'_>) -> Result<StepResult> {
         let mut result = task.step().await?;
@@ -236,6 +246,7 @@ async fn fetch(task: &Task<'_>, staging: &Staging<'_>, omissions: Option<&Omissi
     let part = Part::of(&task.run.task.work);
     let order = Order { wal: downloaded.wal, part, is_copy: task.run.task.is_of_another_cluster() };
     staging.save(ORDER, &order).map_err(io_failure("write to", &path))?;
+    staging.save(FOLLOWERS, &followers(task).await).map_err(io_failure("write to", &path))?;
     task.driver.restored_users.hand_over(staging)?;
     omissions.map_or(Ok(false), |omissions| omissions.fill(task.driver.files.volume(), staging))
 }

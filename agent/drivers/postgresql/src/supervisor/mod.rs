@@ -14,6 +14,7 @@ mod duties;
 mod early_start;
 mod failures;
 pub(crate) mod fence;
+mod first_copy;
 mod heartbeat;
 mod held_logins;
 mod identify;
@@ -30,7 +31,7 @@ mod rewind_mark;
 mod seal;
 mod server;
 mod session;
-mod slots;
+pub(crate) mod slots;
 mod start;
 mod subscriptions;
 mod succession;
@@ -118,8 +119,10 @@ pub(crate) async fn run(launch: &Launch) -> Result<(), TaskError> {
 
     last_commits::reset(&launch.access)?;
     let (sender, inputs) = mpsc::unbounded_channel();
+    let is_new = memory == Memory::joiner();
     let gate = Gate::new(memory);
     let server = Arc::new(Server::new(launch, member.id, gate.status(), sender)?);
+    server.is_new.store(is_new, Ordering::Relaxed);
     let upgrade = Upgrade::resume(&server).await?;
     server.fence().await;
     server.end_tools().await;

@@ -15,7 +15,8 @@ use std::time::{Duration, Instant};
 use tokio::process::Command;
 use tokio::sync::{mpsc, watch};
 
-/// A label in the control file.
+/// Labels in the control file.
+pub(super) const SEGMENT_SIZE: &str = "Bytes per WAL segment";
 pub(super) const SYSTEM_IDENTIFIER: &str = "Database system identifier";
 const READ_STATUS_EVERY: Duration = Duration::from_secs(2);
 
@@ -48,7 +49,7 @@ impl Postmaster {
         inputs: mpsc::UnboundedSender<Input>,
     ) -> Result<Self, TaskError> {
         let system_identifier = control.number(SYSTEM_IDENTIFIER).ok_or_else(unreadable_control)?;
-        let segment_size = control.number("Bytes per WAL segment").ok_or_else(unreadable_control)?;
+        let segment_size = control.number(SEGMENT_SIZE).ok_or_else(unreadable_control)?;
         let max_connections = control.number("max_connections setting").ok_or_else(unreadable_control)?;
         let mut child = command.spawn().map_err(failed("run", &binaries.path("postgres")))?;
         let pid = child.id().ok_or_else(|| refused("the server has no process ID"))?;

@@ -79,6 +79,8 @@ pub(super) struct Server {
     pub(super) probe_requested: Notify,
     /// Whether the pilot finds the volume sick.
     pub(super) is_sick: AtomicBool,
+    /// Whether the member has not tried to get any data yet. See [`super::first_copy`].
+    pub(super) is_new: AtomicBool,
     /// The policy's `restart.transactionTimeout`.
     pub(super) transaction_timeout: watch::Sender<Duration>,
     /// On a primary that hands over, how far its successor is.
@@ -120,6 +122,7 @@ impl Server {
             followed: watch::Sender::new(None),
             probe_requested: Notify::new(),
             is_sick: AtomicBool::new(false),
+            is_new: AtomicBool::new(false),
             transaction_timeout: watch::Sender::new(TRANSACTION_TIMEOUT.default),
             successor: watch::Sender::new(None),
             routing: driver_core::routing::Routing::default(),
@@ -307,8 +310,12 @@ impl Server {
 
     /// The connection string with which a tool reaches this address, if a primary listens there.
     pub(super) async fn primary_conninfo(&self, address: IpAddr) -> String {
-        let conninfo = self.settings.lock().await.config.conninfo(address);
-        format!("{conninfo} target_session_attrs=primary")
+        format!("{} target_session_attrs=primary", self.conninfo(address).await)
+    }
+
+    /// The same for any member.
+    pub(super) async fn conninfo(&self, address: IpAddr) -> String {
+        self.settings.lock().await.config.conninfo(address)
     }
 
     /// Whether replay waits for a restart, because the primary has raised a limit.

@@ -32,7 +32,8 @@ const SEGMENT_FOR: Duration = Duration::from_secs(15);
 pub(super) struct Source {
     pub(super) address: IpAddr,
     pub(super) system_identifier: u64,
-    oldest: Segment,
+    /// The first WAL that it still has.
+    pub(super) oldest: Segment,
 }
 
 impl Source {

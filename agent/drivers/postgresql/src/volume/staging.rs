@@ -65,6 +65,16 @@ impl Files {
         Ok(data)
     }
 
+    /// Durably gives staged data another kind, and removes its description.
+    pub(crate) fn restage(&self, from: &str, to: &str) -> io::Result<()> {
+        self.require_staged_data(from)?;
+        let target = self.begin_staging(to)?;
+        self.volume().remove_file(&self.staging_dir(from).join("ready"))?;
+        self.volume().rename(&self.staged_data(from), &target)?;
+        self.clear_staging(from)?;
+        self.volume().sync_file_system(&target)
+    }
+
     /// Makes the staged data durable, and records that it is complete. No server may run on it.
     pub(crate) fn mark_staged(&self, kind: &str, staged: &Staged) -> io::Result<()> {
         self.require_staged_data(kind)?;

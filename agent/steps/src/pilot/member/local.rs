@@ -819,6 +819,10 @@ impl Pilot {
         {
             return false;
         }
+        // It is preloading restored data, which spares it a clone.
+        if self.member.database.streaming.is_some() {
+            return false;
+        }
         if self.local.then_join.is_some() || self.may_return() || self.may_start_as_before() {
             return false;
         }

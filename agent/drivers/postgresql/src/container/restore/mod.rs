@@ -20,9 +20,10 @@ pub(crate) mod whole;
 
 use super::{TaskError, failed, refused};
 use crate::backup::files::RESERVE;
-use crate::backup::handover::{ORDER, Order, Proof, staging};
+use crate::backup::handover::{FOLLOWERS, ORDER, Order, Proof, staging};
 use crate::launch::Launch;
 use crate::sql::SqlError;
+use crate::supervisor::slots::preload;
 use driver_core::backup::drill::NOTE;
 use driver_core::backup::staging::{OPENED, PROOF, Staging};
 use driver_core::headroom::{disk_shortage, memory_shortage};
@@ -187,6 +188,9 @@ async fn prove(launch: &Launch, staging: &Staging<'_>, order: &Order, has_zeros:
         let enforced = declared_users::enforce(launch, staging, &server).await;
         notes.extend(server.checked(enforced).await?);
         notes.extend(prepared);
+        if let Ok(followers @ 1..) = staging.load(FOLLOWERS) {
+            server.client.execute(&preload::create(followers)).await?;
+        }
         replay::seal(launch, staging.kind(), server).await?;
         return Ok(Proof { notes, ..Proof::default() });
     };

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use steps::database::postgresql::slots::ARCHIVE_SLOT;
 
 /// Stands for `max_slot_wal_keep_size` if that is unlimited.
-const ASSUMED_CAP: u64 = 4 << 30;
+pub(super) const ASSUMED_CAP: u64 = 4 << 30;
 /// A burst of writes, or a slot that was just created, raises nothing.
 const RAISE_AFTER: Duration = Duration::from_secs(10);
 /// A standby needs a few of the primary's snapshots, which are 15 seconds apart, to synchronize a slot.

@@ -3,6 +3,7 @@
 //! Every member has a slot for each peer and one for the archive, so that any can become the primary without a gap.
 
 mod alarms;
+pub(crate) mod preload;
 mod survey;
 
 pub(super) use alarms::Alarms;
@@ -69,7 +70,8 @@ pub(super) async fn upkeep(connection: &Connection, member: &Member<'_>) -> Resu
             );
         }
     }
-    let leftovers = survey.leftovers(member.is_admitted);
+    let mut leftovers = survey.leftovers(member.is_admitted);
+    leftovers.extend(preload::spent(&survey));
     let mut physical = Listed::physical(&survey.slots);
     physical.retain(|slot| !leftovers.contains(&slot.name.as_str()));
     let mut changes: Vec<Change> = leftovers.iter().map(|name| Change::Drop((*name).to_owned())).collect();
