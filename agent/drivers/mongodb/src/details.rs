@@ -142,6 +142,10 @@ impl Oplog {
     fn is_full(self) -> bool {
         self.size > 0 && self.used >= self.size / 100 * 85
     }
+
+    pub(crate) fn is_half_full(self) -> bool {
+        self.used >= self.size / 2
+    }
 }
 
 impl Details {
@@ -285,7 +289,7 @@ async fn current_operations(client: &mut Client) -> Result<([Figure; 3], Sample)
     Ok((figures, waits::sample(&found)))
 }
 
-async fn read_oplog(client: &mut Client) -> Result<Oplog, WireError> {
+pub(crate) async fn read_oplog(client: &mut Client) -> Result<Oplog, WireError> {
     let first = oplog_end(client, 1).await?;
     let last = oplog_end(client, -1).await?;
     let stats = doc! {

@@ -42,6 +42,7 @@ pub(crate) enum NotReady {
 struct Found {
     has_data: bool,
     is_syncing: bool,
+    is_preloading: bool,
     member: Option<u32>,
     known_as: Option<String>,
 }
@@ -50,6 +51,7 @@ fn inspect(files: &Files) -> io::Result<Found> {
     Ok(Found {
         has_data: files.has_data()?,
         is_syncing: files.note(SYNCING)?.is_some(),
+        is_preloading: files.is_preloading()?,
         member: files.member()?,
         known_as: files.note(KNOWN_AS)?,
     })
@@ -71,6 +73,8 @@ impl Mongo {
             return Ok(());
         }
         let member = match found.member {
+            // Its start removes the files of an interrupted move. No server has run under this `_id`.
+            Some(member) if found.is_preloading => member,
             _ if !found.has_data => self.name_empty_volume().await?,
             Some(member) if found.is_syncing => member,
             Some(_) | None => return Ok(()),

@@ -6,6 +6,7 @@ use crate::volume::{Files, MEMBER, SYNCING, identity};
 use crate::wire::{Client, Endpoint, WireError, code, integer, within};
 use crate::{Mongo, endpoint, own_entry, role};
 use bson::doc;
+use driver_core::backup::preload;
 use std::io;
 use std::net::IpAddr;
 use std::time::Duration;
@@ -162,7 +163,7 @@ impl Prober {
             notes.member = Some(own);
         }
         if notes.is_syncing && view.own_state.is_readable() {
-            mongo.on_volume(|files| files.remove_note(SYNCING)).await?;
+            mongo.on_volume(end_sync).await?;
             notes.is_syncing = false;
         }
         self.notes = Some(notes);
@@ -189,6 +190,14 @@ async fn is_behind_primary(mongo: &Mongo, seen: &Observation) -> Result<bool, Wi
     };
     let mut client = mongo.access.connect_as_either(&Endpoint::Host(primary.host.clone())).await?;
     Ok(oplog_end(&mut client, 1).await? >= applied.seconds)
+}
+
+fn end_sync(files: &Files) -> io::Result<()> {
+    // A launcher that is older than this pilot leaves it unused.
+    if files.staged(preload::KIND).is_ok() {
+        preload::discard(&files.staging(preload::KIND))?;
+    }
+    files.remove_note(SYNCING)
 }
 
 fn read_notes(files: &Files) -> io::Result<Notes> {

@@ -7,6 +7,7 @@
 //! | `retired/LABEL` | Data that was moved aside, with its notes |
 //! | `mongodb-*` | Notes |
 
+use driver_core::backup::preload;
 use driver_core::layout;
 use driver_core::volume::{Entry, Volume, if_found};
 use driver_core::{MovedAside, VolumeError, notes, staging};
@@ -26,10 +27,14 @@ pub(crate) const VERSION: &str = "mongodb-version";
 pub(crate) const COMPATIBILITY: &str = "mongodb-compatibility";
 /// The note with the settings under which the other members know this one.
 pub(crate) const KNOWN_AS: &str = "mongodb-known-as";
-const NOTES: [&str; 5] = [SYNCING, VERSION, COMPATIBILITY, KNOWN_AS, MEMBER];
+/// A note that exists while a preload moves into an empty `dbPath`. No server has run on the files that are there.
+const PRELOADING: &str = "mongodb-preloading";
+const NOTES: [&str; 6] = [PRELOADING, SYNCING, VERSION, COMPATIBILITY, KNOWN_AS, MEMBER];
 
 /// The kind of staged data that a new cluster starts from.
 pub(crate) const FORM: &str = "form";
+/// The directory in `staged` with a preload that a start is working on.
+const CLAIMED: &str = "join";
 
 /// A file in `dbPath` that asks the first start after a restore or a recovery for a new oplog. Every release takes a name
 /// with this beginning for part of the data, and moves it with the rest.
@@ -208,6 +213,54 @@ impl Files {
         staging::mark_ready(self.volume(), &self.staging_dir(kind), staged)
     }
 
+    /// Durably moves a complete preload to where the agent does not remove it, and no later start uses it. Returns that path.
+    pub(crate) fn claim_preload(&self) -> io::Result<PathBuf> {
+        let claimed = self.staging_dir(CLAIMED);
+        self.volume().rename(&self.staging_dir(preload::KIND).join("data"), &claimed)?;
+        self.volume().sync_file_system(&claimed)?;
+        // A removal begins with the description, so none has touched the files.
+        self.staged(preload::KIND)?;
+        Ok(claimed)
+    }
+
+    /// Moves a preload into an empty `dbPath`, and keeps the member's `_id`. [`Self::end_preload`] must follow, whatever the result.
+    pub(crate) fn move_preload_in(&self, source: &Path) -> io::Result<()> {
+        if !self.own_entries()?.is_empty() {
+            return Err(io::Error::other("other files are in the way"));
+        }
+        self.require_same_layout(source)?;
+        self.write_note(PRELOADING, "true")?;
+        staging::move_in(self.volume(), source, &self.data_dir, TURTLE)
+    }
+
+    /// Whether [`Self::move_preload_in`] has begun, and [`Self::end_preload`] has not followed.
+    pub(crate) fn is_preloading(&self) -> io::Result<bool> {
+        Ok(self.note(PRELOADING)?.is_some())
+    }
+
+    /// Leaves all of a claimed preload in `dbPath`, or none of it on the volume. Safe to repeat.
+    pub(crate) fn end_preload(&self) -> io::Result<()> {
+        self.volume().remove_all(&self.staging_dir(CLAIMED))?;
+        if !self.is_preloading()? {
+            return Ok(());
+        }
+        if !self.has_data()? {
+            for entry in self.own_entries()? {
+                self.volume().remove_all(&entry.path)?;
+            }
+        }
+        self.volume().sync_file_system(&self.root)?;
+        self.remove_note(PRELOADING)
+    }
+
+    fn require_same_layout(&self, source: &Path) -> io::Result<()> {
+        let entries = staging::entries(self.volume(), source, TURTLE)?;
+        if entries.iter().any(|entry| self.is_foreign(&self.data_dir.join(entry.name()))) {
+            return Err(io::Error::other("the staged data has a directory per database, unlike this member"));
+        }
+        Ok(())
+    }
+
     /// Whether [`Self::install`] has begun for this kind.
     pub(crate) fn is_installing(&self, kind: &str) -> io::Result<bool> {
         let Some(staged) = if_found(self.staged(kind))? else { return Ok(false) };
@@ -224,10 +277,7 @@ impl Files {
             return Ok(());
         }
         let source = self.staging_dir(kind).join("data");
-        let entries = staging::entries(self.volume(), &source, TURTLE)?;
-        if entries.iter().any(|entry| self.is_foreign(&self.data_dir.join(entry.name()))) {
-            return Err(io::Error::other("the staged data has a directory per database, unlike this member"));
-        }
+        self.require_same_layout(&source)?;
         if !has_begun {
             self.begin_member(staged.member)?;
         }
@@ -325,6 +375,54 @@ mod tests {
             assert_eq!(files.state(None), VolumeState::Holds(identity(7)));
             stage(&pod, &files, 8);
             assert!(files.install("restore").unwrap_err().to_string().contains("in the way"));
+        }
+    }
+
+    #[test]
+    fn preload_keeps_the_members_id_and_replaces_no_data() {
+        for place in PLACES {
+            let pod = Pod::new();
+            let files = files(&pod, place);
+            let source = files.staging_dir("preload").join("data");
+            files.begin_member(8).unwrap();
+            write_data(&pod, "staged/preload/data/");
+            files.move_preload_in(&source).unwrap();
+            files.end_preload().unwrap();
+            assert!(files.has_data().unwrap() && !files.is_preloading().unwrap(), "{place}");
+            assert_eq!(files.state(None), VolumeState::Holds(identity(8)));
+            write_data(&pod, "staged/preload/data/");
+            assert!(files.move_preload_in(&source).is_err(), "{place}");
+        }
+    }
+
+    #[test]
+    fn preload_is_claimed_only_once_and_only_while_complete() {
+        let pod = Pod::new();
+        let files = files(&pod, "data");
+        write_data(&pod, "staged/preload/data/");
+        assert!(files.claim_preload().is_err());
+        files.end_preload().unwrap();
+        write_data(&pod, "staged/preload/data/");
+        files.mark_staged("preload", &Staged { member: 7, version: "8.0.1".to_owned() }).unwrap();
+        let claimed = files.claim_preload().unwrap();
+        assert!(claimed.join(TURTLE).exists());
+        files.end_preload().unwrap();
+        assert!(!claimed.exists() && files.claim_preload().is_err());
+    }
+
+    #[test]
+    fn only_the_files_of_an_interrupted_preload_are_removed() {
+        for place in PLACES {
+            let pod = Pod::new();
+            let files = files(&pod, place);
+            files.begin_member(8).unwrap();
+            fs::write(pod.at(&format!("{place}collection-0.wt")), "x").unwrap();
+            files.end_preload().unwrap();
+            assert_eq!(files.state(None), VolumeState::Holds(identity(8)), "{place}");
+            files.write_note(PRELOADING, "true").unwrap();
+            files.end_preload().unwrap();
+            assert_eq!(files.state(None), VolumeState::Empty, "{place}");
+            assert_eq!(files.member().unwrap(), Some(8));
         }
     }
 

@@ -78,7 +78,14 @@ pub(crate) fn list(files: &Files, data: &Path) -> io::Result<BTreeMap<String, Pa
     Ok(found)
 }
 
-/// The size of those files. The server may be changing them.
+/// Whether a preload needs this path of the staged data. It needs the seal, and the journal with the last checkpoint's record.
+pub(super) fn is_preloaded(path: &str) -> bool {
+    let journal = path.strip_prefix("journal/");
+    let is_spare = journal.is_some_and(|name| SPARE_JOURNALS.iter().any(|prefix| name.starts_with(prefix)));
+    !is_spare && !["diagnostic.data", "mongod.lock"].contains(&path)
+}
+
+/// The size of the files in the [`list`]. The server may be changing them.
 pub(crate) fn size(files: &Files, data: &Path) -> io::Result<u64> {
     let mut bytes = 0;
     for path in list(files, data)?.values() {
@@ -103,6 +110,16 @@ mod tests {
         assert_eq!(moment.to_text(), "mongodb-6b33-9-2-1000-8");
         assert_eq!(Moment::parse("mongodb-6b33-9-2-1000-8"), Some(moment));
         assert_eq!(Moment::parse("other-revision-7"), None);
+    }
+
+    #[test]
+    fn preload_has_the_seal_and_the_journal_but_no_spare_files() {
+        for path in [SEAL, "WiredTiger.turtle", "journal", "journal/WiredTigerLog.1", "shop/collection-1.wt"] {
+            assert!(is_preloaded(path), "{path}");
+        }
+        for path in ["diagnostic.data", "mongod.lock", "journal/WiredTigerPreplog.2", "journal/WiredTigerTmplog.3"] {
+            assert!(!is_preloaded(path), "{path}");
+        }
     }
 
     #[test]

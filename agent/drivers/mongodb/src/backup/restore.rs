@@ -2,7 +2,7 @@
 
 use super::catalog::{self, Item, Namespace};
 use super::damage::Collections;
-use super::files::RESERVE;
+use super::files::{RESERVE, is_preloaded};
 use super::handover::{ENTRIES, INCOMPLETE, ORDER, Order, PROOF, Proof};
 use super::query::Search;
 use super::selection::Part;
@@ -15,7 +15,7 @@ use driver_core::backup::download::Reader;
 use driver_core::backup::drill::Query;
 use driver_core::backup::log::{LogSource, Point, Replay};
 use driver_core::backup::runner::{NO_REPLAY_NOTE, Restores, notes_of, run_task, staged_bytes};
-use driver_core::backup::{Backup, Meter, Repository, Result, Salvage, io_failure, note_replay, with_finding};
+use driver_core::backup::{Backup, Meter, Repository, Result, Salvage, io_failure, note_replay, preload, with_finding};
 use driver_core::standby::{StandbyDriver, has_fence};
 use driver_core::volume::ORDINARY;
 use policies::job::backup::time;
@@ -146,6 +146,15 @@ impl Restores for Mongo {
 
     fn standby(&self) -> Option<&dyn StandbyDriver> {
         Some(self)
+    }
+
+    fn preload_layout(&self) -> Option<preload::Layout<'_>> {
+        Some(preload::Layout {
+            restore: self.files.staging(Reseed::Restore.word()),
+            preload: self.files.staging(preload::KIND),
+            live: &self.files.data_dir,
+            is_shared: is_preloaded,
+        })
     }
 
     fn check_queries(queries: &[String]) -> Result<()> {

@@ -4,6 +4,7 @@ mod config;
 mod error;
 mod leave;
 mod oplog;
+mod preload;
 mod private;
 mod program;
 mod refused_entry;

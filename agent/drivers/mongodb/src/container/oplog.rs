@@ -16,10 +16,13 @@ use bson::{DateTime, Document, Timestamp, doc};
 use driver_core::volume::{ORDINARY, if_found};
 use serde::{Deserialize, Serialize};
 use std::io;
+use std::path::Path;
 use std::time::Duration;
 
 const LONGEST_SEAL: u64 = 1 << 20;
 const CHECKPOINT_ATTEMPTS: u32 = 75;
+/// The message of the new oplog's first entry.
+const FIRST_MESSAGE: &str = "restored or recovered";
 /// The database that holds the users' collections of `local` while that is dropped.
 const PARKING: &str = "pilotmesh-local";
 /// How the names of the server's own collections in `local` begin.
@@ -27,7 +30,7 @@ const SERVERS_OWN: [&str; 4] = ["system.", "replset.", "oplog.", "startup_log"];
 
 /// Says that the data's checkpoint has every write, and so needs no oplog entry. It has all that `local` is rebuilt from.
 #[derive(Serialize, Deserialize)]
-struct Seal {
+pub(super) struct Seal {
     /// The private server's term. A server that takes writes on the data later has a higher one.
     term: i64,
     /// The seconds of its last entry.
@@ -65,14 +68,13 @@ async fn checkpoint(client: &mut Client) -> Result<(), WireError> {
 pub(super) async fn replace_if_sealed(launch: &Launch) -> Result<(), TaskError> {
     let volume = launch.files.volume();
     let path = launch.files.data_dir.join(SEAL);
-    let Some(text) = if_found(volume.read(&path, LONGEST_SEAL)).map_err(failed("read", &path))? else { return Ok(()) };
-    let seal: Seal = serde_json::from_slice(&text).map_err(io::Error::from).map_err(failed("read", &path))?;
-    let mut server = PrivateServer::start_for_new_oplog(launch).await?;
+    let Some(seal) = Seal::load(launch, &launch.files.data_dir)? else { return Ok(()) };
+    let mut server = PrivateServer::start_for_new_oplog(launch, &launch.files.data_dir).await?;
     if seal.is_broken(&mut server.client).await? {
         // The data needs its oplog now, and a clean stop would mark that as applied.
         drop(server);
     } else {
-        seal.rebuild_local(&mut server.client).await?;
+        seal.rebuild_local(&mut server.client, seal.first_entry(DateTime::now()), seal.configuration()?).await?;
         server.stop().await?;
     }
     volume.remove_file(&path).map_err(failed("remove", &path))?;
@@ -80,6 +82,26 @@ pub(super) async fn replace_if_sealed(launch: &Launch) -> Result<(), TaskError> 
 }
 
 impl Seal {
+    /// The seal in this `dbPath`, if it has one.
+    pub(super) fn load(launch: &Launch, data: &Path) -> Result<Option<Self>, TaskError> {
+        let path = data.join(SEAL);
+        let text = if_found(launch.files.volume().read(&path, LONGEST_SEAL)).map_err(failed("read", &path))?;
+        let Some(text) = text else { return Ok(None) };
+        serde_json::from_slice(&text).map(Some).map_err(io::Error::from).map_err(failed("read", &path))
+    }
+
+    /// The configuration that lists only the first member.
+    pub(super) fn configuration(&self) -> Result<Document, WireError> {
+        let bytes = hex::decode(&self.configuration).map_err(|error| WireError::Unreadable(error.to_string()))?;
+        Ok(Document::from_reader(bytes.as_slice())?)
+    }
+
+    /// Whether this is a [`Self::first_entry`]. Every election on the data has a higher term.
+    pub(super) fn is_first_entry(&self, entry: &Document) -> bool {
+        let message = entry.get_document("o").and_then(|content| content.get_str("msg"));
+        integer(entry, "t") == Some(self.term) && message.is_ok_and(|message| message == FIRST_MESSAGE)
+    }
+
     async fn read_from(client: &mut Client) -> Result<Self, WireError> {
         let missing = |what: &str| WireError::Unreadable(format!("the staged data has no {what}"));
         let last = server::last_entry(client).await?;
@@ -101,14 +123,17 @@ impl Seal {
     }
 
     /// The server drops its oplog only with the whole database, and deletes no entry from it.
-    async fn rebuild_local(&self, client: &mut Client) -> Result<(), WireError> {
-        let bytes = hex::decode(&self.configuration).map_err(|error| WireError::Unreadable(error.to_string()))?;
-        let configuration = Document::from_reader(bytes.as_slice())?;
+    pub(super) async fn rebuild_local(
+        &self,
+        client: &mut Client,
+        first_entry: Document,
+        configuration: Document,
+    ) -> Result<(), WireError> {
         move_users_collections(client, "local", PARKING).await?;
         client.run("local", doc! { "dropDatabase": 1 }).await?;
         client.run("local", doc! { "create": OPLOG, "capped": true, "size": self.oplog_bytes }).await?;
         let documents = [
-            (OPLOG, self.first_entry(DateTime::now())),
+            (OPLOG, first_entry),
             (CONFIGURATION, configuration),
             (ELECTION, doc! { "term": self.term, "candidateIndex": 0_i64 }),
         ];
@@ -119,12 +144,12 @@ impl Seal {
     }
 
     /// Its message is not that of `replSetInitiate`, before which MongoDB takes nothing to have happened.
-    fn first_entry(&self, now: DateTime) -> Document {
+    pub(super) fn first_entry(&self, now: DateTime) -> Document {
         let seconds = u32::try_from(now.timestamp_millis() / 1000).unwrap_or(0);
         doc! {
             "op": "n",
             "ns": "",
-            "o": { "msg": "restored or recovered" },
+            "o": { "msg": FIRST_MESSAGE },
             "ts": Timestamp { time: seconds.max(self.seconds).saturating_add(1), increment: 1 },
             "t": self.term,
             "v": 2_i64,
@@ -144,6 +169,13 @@ async fn move_users_collections(client: &mut Client, from: &str, to: &str) -> Re
         }
     }
     Ok(())
+}
+
+#[cfg(test)]
+impl Seal {
+    pub(super) fn example(term: i64, configuration: &Document) -> Self {
+        Self { term, seconds: 0, oplog_bytes: 0, configuration: hex::encode(configuration.to_vec().unwrap()) }
+    }
 }
 
 #[cfg(test)]

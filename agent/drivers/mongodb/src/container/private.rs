@@ -102,10 +102,10 @@ impl PrivateServer {
         Self::start_on(launch, staging.kind(), &staging.data(), &flags).await
     }
 
-    /// Starts a standalone server on the member's own data. Once it has stopped, the data refers to no oplog entry.
-    pub(super) async fn start_for_new_oplog(launch: &Launch) -> Result<Self, TaskError> {
+    /// Starts a standalone server on sealed data. Once it has stopped, the data refers to no oplog entry.
+    pub(super) async fn start_for_new_oplog(launch: &Launch, data: &Path) -> Result<Self, TaskError> {
         let flags = ["--setParameter=takeUnstableCheckpointOnShutdown=true".to_owned()];
-        Self::start_on(launch, "new-oplog", &launch.files.data_dir, &flags).await
+        Self::start_on(launch, "new-oplog", data, &flags).await
     }
 
     async fn start_on(launch: &Launch, kind: &str, data: &Path, flags: &[String]) -> Result<Self, TaskError> {

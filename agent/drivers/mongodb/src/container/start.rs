@@ -3,7 +3,7 @@
 use super::error::{TaskError, failed};
 use super::program::{cache_gigabytes, program};
 use super::seeds::seeds;
-use super::{config, oplog, stage};
+use super::{config, oplog, preload, stage};
 use crate::certificate::{Bundle, PRIVATE};
 use crate::launch::{Launch, MAY_FORM};
 use crate::primary::{Primary, refuse_alias};
@@ -21,6 +21,7 @@ use steps::database::mongodb::membership::{self, Next, ReplicaSet};
 pub(super) async fn run(launch: &Launch) -> Result<(), TaskError> {
     let files = &launch.files;
     let inspect = || failed("inspect", &files.data_dir);
+    preload::clean_up(launch)?;
     let permit = launch.config.join(MAY_FORM);
     let forms = permit.exists() && !files.has_data().map_err(inspect())?;
     check_requests(launch, forms)?;
@@ -38,6 +39,7 @@ pub(super) async fn run(launch: &Launch) -> Result<(), TaskError> {
         prove_no_vote(launch).await?;
         files.write_note(SYNCING, "true").map_err(failed("write to", &files.root))?;
         files.volume().create_directories(&files.data_dir).map_err(failed("create", &files.data_dir))?;
+        preload::take_or_discard(launch).await?;
     }
     oplog::replace_if_sealed(launch).await?;
     let path = write_files(launch)?;
