@@ -1,11 +1,13 @@
 """PostgreSQL's tables return into a database that serves. Each scenario has a database of its own."""
 
 import re
+import subprocess
 from collections import Counter
 from collections.abc import Iterator
+from contextlib import closing
 
 import pytest
-from support.clients import postgresql_address
+from support.clients import Postgresql, postgresql_address
 from support.commands import eventually, installed_at, refusal, run
 
 from restores.cluster import Cluster
@@ -208,6 +210,83 @@ def test_replacement_takes_views_and_leaves_no_hole(store: Store) -> None:
     store.sql("CREATE PUBLICATION p FOR TABLES IN SCHEMA sales")
     assert "would not follow" in refusal(store.restore, f"{backup} --only DB.late --replace")
     assert "stop its subscribers" in refusal(store.restore, f"{backup} --only DB.sales.orders --as other")
+
+
+def test_generated_values_that_would_change_are_refused(store: Store) -> None:
+    tax = "CREATE OR REPLACE FUNCTION tax(numeric) RETURNS numeric LANGUAGE sql IMMUTABLE AS 'SELECT $1 * {}'"
+    store.sql(tax.format("0.19"))
+    store.sql("CREATE TABLE gen (net numeric, tax numeric GENERATED ALWAYS AS (tax(net)) STORED)")
+    store.sql(f"INSERT INTO gen VALUES (100); {tax.format('0.21')}")
+    backup = store.cluster.take()
+    store.sql("DROP TABLE gen")
+    for arguments in ["DB.gen", "DB --as taxed"]:
+        assert "generated columns in public.gen" in refusal(store.restore, f"{backup} --only {arguments}")
+    store.sql(tax.format("0.19"))
+    store.restore(f"{backup} --only DB.gen")
+    assert store.sql("TABLE gen") == ["100|19.00"]
+
+
+def test_dropped_schema_returns_with_what_its_triggers_use(store: Store) -> None:
+    store.sql(
+        """CREATE SEQUENCE sales.free; CREATE TYPE sales.mood AS ENUM ('fine'); COMMENT ON SCHEMA sales IS 'ours';
+        CREATE FUNCTION sales.next() RETURNS bigint LANGUAGE sql AS $$SELECT nextval('sales.free')$$;
+        CREATE OR REPLACE FUNCTION sales.touch() RETURNS trigger LANGUAGE plpgsql
+        AS 'BEGIN NEW.note = sales.next(); RETURN NEW; END'"""
+    )
+    before = store.dump()
+    store.sql("ALTER DEFAULT PRIVILEGES IN SCHEMA sales GRANT SELECT ON TABLES TO reader")
+    backup = store.cluster.take()
+    store.sql("DROP SCHEMA sales CASCADE")
+    assert "not restored: default acl" in store.restore(f"{backup} --only DB.sales.orders")
+    assert store.dump() == before
+    assert store.sql("UPDATE sales.orders SET total = 1 WHERE id = 1 RETURNING note") == ["1"]
+
+
+def test_policies_of_live_tables_return_or_are_named_first(store: Store) -> None:
+    store.sql(
+        """CREATE TABLE banned (id int);
+        CREATE POLICY narrow ON customers AS RESTRICTIVE TO reader USING (id NOT IN (TABLE banned));
+        CREATE POLICY wide ON customers USING (id IN (TABLE banned))"""
+    )
+    for number in range(4):
+        store.sql(f"CREATE FUNCTION count_{number}() RETURNS bigint RETURN (SELECT count(*) FROM banned)")
+    backup = store.cluster.take()
+    store.sql("DROP TABLE banned CASCADE")
+    printed = store.restore(f"{backup} --only DB.banned")
+    assert re.search("not restored: policy wide on public.customers.* more. The full list: .*pilot errors", printed)
+    sockets = store.cluster.directory.glob("pods/*/shared/launcher.sock")
+    assert any("count_3()" in run("pilot", "errors", f"--launcher-socket={socket}") for socket in sockets)
+    assert store.sql("SELECT polname FROM pg_policy WHERE polrelid = 'customers'::regclass") == ["narrow"]
+
+
+def test_wait_for_a_lock_names_the_session_and_can_be_cancelled(store: Store) -> None:
+    cluster = store.cluster
+    store.sql("CREATE TABLE kid (customer int REFERENCES customers)")
+    backup = cluster.take()
+    store.sql("DROP TABLE kid")
+    command = ["pilot", "restore", cluster.name, backup, f"--only={store.name}.kid"]
+    with closing(Postgresql(cluster.administrator())) as client:
+        (pid,) = client.sql(f"\\c {store.name}\nBEGIN; INSERT INTO customers VALUES (3) RETURNING pg_backend_pid()")
+        with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as restore:
+            assert restore.stdout
+            assert any(f"public.customers is locked by PID {pid.decode()}" in line for line in restore.stdout)
+            run("pilot", "backup", "cancel", cluster.name)
+            ending = restore.stdout.read()
+    assert "cancelled" in ending
+    assert "partly restored" not in ending
+    assert cluster.take()
+
+
+def test_view_that_a_policy_uses_returns_with_the_table(store: Store) -> None:
+    store.sql(
+        """CREATE TABLE mem (u name, org int); CREATE VIEW my_orgs AS SELECT org FROM mem WHERE u = current_user;
+        ALTER TABLE mem ENABLE ROW LEVEL SECURITY; CREATE POLICY p ON mem USING (org IN (TABLE my_orgs))"""
+    )
+    backup = store.cluster.take()
+    before = store.dump()
+    store.sql("DROP TABLE mem CASCADE")
+    assert "warning" not in store.restore(f"{backup} --only DB.mem")
+    assert store.dump() == before
 
 
 def test_large_files_are_read_only_for_their_own_table(store: Store) -> None:

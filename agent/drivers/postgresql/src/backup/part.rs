@@ -44,7 +44,8 @@ pub(crate) struct LiveDatabase {
 pub(crate) enum PartError {
     #[error(
         "the backup has no database `{0}` at the restored time. If it had been dropped by then, restore to an earlier time: \
-         `pilot backup drops` prints the command. Roles return only with the whole backup"
+         `pilot backup drops` prints the command. Write a table as DATABASE.SCHEMA.TABLE. Roles return only with the whole \
+         backup"
     )]
     Missing(String),
     #[error(

@@ -27,6 +27,9 @@ pub(crate) enum SqlError {
     TimedOut,
     #[error("{} (SQLSTATE {code})", withhold(.message))]
     Failed { code: String, message: String },
+    /// A statement has given up its wait for a lock.
+    #[error("{table} is locked by PID {holders}: end that transaction, which `pg_stat_activity` shows")]
+    Blocked { table: String, holders: String },
     #[error("unexpected answer from PostgreSQL: {0}")]
     Unexpected(String),
 }

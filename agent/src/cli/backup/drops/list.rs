@@ -16,6 +16,9 @@ use std::time::Instant;
 const SHOWN: usize = 10;
 /// The most bytes of names in `--only`, which leaves room for their quotes in a request.
 const LONGEST_SELECTION: usize = 250;
+/// A view or foreign key returns with the drop that removed it, and only if the tables that were dropped later are back.
+const ORDER: &str =
+    "to undo several drops, run the newest one's command first, so that views and foreign keys return too\n";
 
 pub(super) struct List {
     output: Output,
@@ -148,7 +151,11 @@ impl List {
         let (from, to) = (time::format(from), time::format(to));
         if self.output.is_text() {
             let except = if self.warnings.is_empty() { "" } else { ", apart from what the warnings say" };
-            return Ok(Reply::text(format!("drops and truncations from {from} to {to}{except}: {}\n", self.count)));
+            let order = if self.count > 1 { ORDER } else { "" };
+            return Ok(Reply::text(format!(
+                "{order}drops and truncations from {from} to {to}{except}: {}\n",
+                self.count
+            )));
         }
         let mut rest = json!({ "from": from, "to": to, "gaps": self.gaps, "histories": self.histories, "warnings": self.warnings });
         if matches!(self.output, Output::Json) && self.count > 0 {

@@ -4,8 +4,8 @@
 //! `NOT VALID`, after the rows, and each is then validated by itself.
 
 use super::is_passing;
+use super::notes::about_all;
 use crate::sql::{Connection, Name, SqlError, identifier, name_column};
-use driver_core::backup::notes::about;
 
 /// Before 18, a partitioned table takes no foreign key that is not valid.
 const RELAX: &str = "UPDATE pg_constraint k SET convalidated = false FROM pg_class c \
@@ -38,9 +38,9 @@ pub(super) async fn validate(live: &Connection, constraints: &[Constraint]) -> R
             Err(error) if is_passing(&error) => return Err(error),
             Err(error) => {
                 tracing::warn!(%error, %table, name, "a restored constraint stays NOT VALID");
-                violated.push(name.escape_debug());
+                violated.push(name.escape_debug().to_string());
             }
         }
     }
-    Ok(about("warning: rows fail these constraints, so they are NOT VALID:", violated))
+    Ok(about_all("warning: rows fail these constraints, so they are NOT VALID:", &violated))
 }

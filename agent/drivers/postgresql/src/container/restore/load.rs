@@ -2,7 +2,8 @@
 
 use super::files::{EVERYTHING, Zeros};
 use super::live::{self, Primary};
-use super::{constraints, explained, imports, jobs, progress, refused, search_path, switch, tables, whole};
+use super::notes::{about_all, unstaged};
+use super::{constraints, explained, generated, imports, jobs, progress, refused, search_path, switch, tables, whole};
 use crate::access::DATABASE;
 use crate::backup::files::RESERVE;
 use crate::backup::handover::{LOADING, Loaded, Proof};
@@ -84,7 +85,7 @@ pub(super) async fn part(
         without_rows.extend(not_copied_rows(&server.connect(&staged).await?, EVERYTHING).await?);
         loaded.push(Loaded { names, oid });
     }
-    notes.extend(not_copied(&without_rows));
+    notes.extend(not_copied(&without_rows, &[]));
     Ok(Proof { loaded, notes, tables: None })
 }
 
@@ -107,12 +108,16 @@ pub(super) async fn not_copied_rows(saved: &Connection, condition: &str) -> Resu
     saved.rows(&format!("{NOT_COPIED} AND {condition} ORDER BY oid")).await
 }
 
-/// The notes about the relations whose rows a load does not bring back.
-pub(super) fn not_copied(rows: &[Row]) -> Vec<String> {
-    let views = rows.iter().filter(|row| row.flag(1)).map(|row| row.name(0));
-    let views = about("these materialized views are computed again, and may differ from the backup's:", views);
-    let unlogged = rows.iter().filter(|row| !row.flag(1)).map(|row| row.name(0));
-    views.into_iter().chain(about("these unlogged tables are empty:", unlogged)).collect()
+/// The notes about the relations whose rows a load does not bring back. They may be in these staged schemas.
+pub(super) fn not_copied(rows: &[Row], schemas: &[Move]) -> Vec<String> {
+    let shown = |row: &Row| unstaged(&row.name(0), schemas);
+    let views: Vec<String> = rows.iter().filter(|row| row.flag(1)).map(shown).collect();
+    let unlogged: Vec<String> = rows.iter().filter(|row| !row.flag(1)).map(shown).collect();
+    let notes = [
+        about_all("these materialized views are computed again, and may differ from the backup's:", &views),
+        about_all("these unlogged tables are empty:", &unlogged),
+    ];
+    notes.into_iter().flatten().collect()
 }
 
 /// A `DROP DATABASE` makes its database unusable well before it commits.
@@ -164,7 +169,7 @@ async fn load(
     notes.extend(constraints::validate(&loaded, &relaxed).await?);
     search_path::unpin(&loaded, &pinned).await?;
     notes.extend(about("rows were loaded with the search_path of the database's owner for", pinned.iter()));
-    compare(&saved, &loaded, from, EVERYTHING).await?;
+    compare(&saved, &loaded, from, EVERYTHING, &[]).await?;
     tracing::info!(from, staged, took = ?started.elapsed(), "loaded a database");
     let databases = live::databases(session).await?;
     let found = databases.iter().find(|database| database.name == staged);
@@ -244,12 +249,13 @@ pub(crate) fn first_error(output: &Output) -> String {
     }
 }
 
-/// Checks that every table `c` that meets the condition has as many rows as in the backup.
+/// Checks that every table `c` that meets the condition has as many rows as in the backup, and the same generated values.
 pub(super) async fn compare(
     saved: &Connection,
     loaded: &Connection,
     database: &str,
     condition: &str,
+    schemas: &[Move],
 ) -> Result<(), TaskError> {
     for table in saved.rows(&format!("{TABLES} AND {condition}")).await? {
         let table = table.name(0);
@@ -257,12 +263,21 @@ pub(super) async fn compare(
         let (expected, found) = tokio::try_join!(saved.row(&count), loaded.row(&count))?;
         if found != expected {
             return Err(refused(format!(
-                "{table} in {database:?} has {} rows in the backup, but {} were loaded: restore the whole backup into a \
+                "{} in {database:?} has {} rows in the backup, but {} were loaded: restore the whole backup into a \
                  new cluster",
+                unstaged(&table, schemas),
                 expected.text(0),
                 found.text(0)
             )));
         }
+    }
+    let changed = generated::changed(saved, loaded, condition).await?;
+    let changed: Vec<String> = changed.iter().map(|table| unstaged(table, schemas)).collect();
+    if let Some(problem) = about_all("a load would change the stored values of generated columns in", &changed) {
+        return Err(refused(format!(
+            "{problem}. Their expressions now give other results in {database:?}: restore the whole backup into a new \
+             cluster, which keeps the values"
+        )));
     }
     Ok(())
 }

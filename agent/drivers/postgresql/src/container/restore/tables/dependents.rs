@@ -6,6 +6,16 @@ use crate::backup::tables::Relation;
 use crate::sql::{Connection, SqlError, identifier, literal};
 
 const NOT_VALID: &str = " NOT VALID";
+/// Each policy with a lookup that cannot fail the switch's transaction, and a restrictive one with its definition.
+const POLICIES: &str = "SELECT tableoid AS catalog, oid AS id, \
+    format('SELECT FROM pg_policy WHERE polrelid = to_regclass(%L) AND polname = %L', polrelid::regclass, polname) AS lookup, \
+    CASE WHEN NOT polpermissive THEN format( \
+        'CREATE POLICY %I ON %s AS RESTRICTIVE FOR %s TO %s %s %s; COMMENT ON POLICY %1$I ON %2$s IS %7$L', \
+        polname, polrelid::regclass, \
+        CASE polcmd WHEN 'r' THEN 'SELECT' WHEN 'a' THEN 'INSERT' WHEN 'w' THEN 'UPDATE' WHEN 'd' THEN 'DELETE' ELSE 'ALL' END, \
+        (SELECT string_agg(CASE one WHEN 0 THEN 'PUBLIC' ELSE one::regrole::text END, ', ') FROM unnest(polroles) one), \
+        'USING (' || pg_get_expr(polqual, polrelid) || ')', 'WITH CHECK (' || pg_get_expr(polwithcheck, polrelid) || ')', \
+        obj_description(oid, 'pg_policy')) END AS creation FROM pg_policy";
 
 /// The views that read these tables, also through other views, and that the live database lacks.
 pub(super) async fn lost_views(
@@ -39,27 +49,44 @@ pub(super) fn of_view(view: &Relation) -> Dependent {
     }
 }
 
-/// What else a `DROP ... CASCADE` of these relations removes, and their place in publications. No restore of tables has those.
+/// What else a `DROP ... CASCADE` of these relations removes, and their place in publications.
 pub(super) async fn others(saved: &Connection, moved: &[Relation]) -> Result<Vec<Dependent>, SqlError> {
     let moved = oids(moved);
-    let query = format!(
+    let objects = format!(
         "WITH owned AS (SELECT classid, objid FROM pg_depend WHERE refclassid = 'pg_class'::regclass \
              AND refobjid = ANY({moved}) AND deptype IN ('a', 'i') AND classid <> 'pg_publication_rel'::regclass \
              UNION SELECT 'pg_class'::regclass, unnest({moved})) \
-         SELECT DISTINCT object.type || ' ' || object.identity, {LOOKUP} \
-         FROM pg_depend d, pg_identify_object(d.classid, d.objid, d.objsubid) object, \
-             pg_identify_object_as_address(d.classid, d.objid, d.objsubid) address \
-         WHERE (refclassid, refobjid) IN (TABLE owned) AND (d.classid, d.objid) NOT IN (TABLE owned) \
-         AND (deptype = 'n' OR d.classid = 'pg_publication_rel'::regclass) AND d.classid <> 'pg_constraint'::regclass \
-         ORDER BY 1"
+         SELECT classid, objid, objsubid FROM pg_depend \
+         WHERE (refclassid, refobjid) IN (TABLE owned) AND (classid, objid) NOT IN (TABLE owned) \
+         AND (deptype = 'n' OR classid = 'pg_publication_rel'::regclass) AND classid <> 'pg_constraint'::regclass"
     );
-    let rows = saved.rows(&query).await?;
-    let dependent = |what: &str, lookup: &str| Dependent {
-        what: what.escape_debug().to_string(),
-        lookup: lookup.to_owned(),
-        ..Dependent::default()
-    };
-    Ok(rows.iter().map(|row| dependent(row.text(0), row.text(1))).collect())
+    describe(saved, &objects).await
+}
+
+/// The objects that a query for `classid, objid, objsubid` returns, and what uses the functions and types among them.
+///
+/// Of these, the switch creates only restrictive policies, without which a live table shows too many rows. A permissive one may
+/// have been dropped on purpose.
+pub(super) async fn describe(saved: &Connection, objects: &str) -> Result<Vec<Dependent>, SqlError> {
+    // The server cannot look up a column of a view or type. A view is named by its rule.
+    let query = format!(
+        "WITH RECURSIVE removed(catalog, id, part) AS (({objects}) UNION SELECT classid, objid, objsubid FROM removed, pg_depend \
+             WHERE catalog <> 'pg_class'::regclass AND refclassid = catalog AND refobjid = id AND deptype = 'n') \
+         SELECT DISTINCT object.type || ' ' || object.identity, coalesce(policy.lookup, {LOOKUP}), policy.creation \
+         FROM removed LEFT JOIN ({POLICIES}) policy USING (catalog, id), pg_identify_object(catalog, id, part) object, \
+             pg_identify_object_as_address(catalog, id, part) address \
+         WHERE part = 0 OR object.type = 'table column' ORDER BY 1"
+    );
+    let mut dependents = Vec::new();
+    for row in saved.rows(&query).await? {
+        dependents.push(Dependent {
+            what: row.text(0).escape_debug().to_string(),
+            lookup: row.text(1).to_owned(),
+            attempts: Vec::from_iter(row.get(2).map(str::to_owned)),
+            ..Dependent::default()
+        });
+    }
+    Ok(dependents)
 }
 
 /// Drops the foreign keys from and to these tables, and their parents. A key on a staged table would already bind live rows.

@@ -36,12 +36,14 @@ impl Load<'_> {
         let relaxed = constraints::relax(self.saved, IS_STAGED).await?;
         let watcher = self.primary.connect_to(self.database).await?;
         progress::watch(self.staging, watcher, &size, total, self.load_tables(isolated)).await?;
-        load::compare(self.saved, self.live, self.database, IS_STAGED).await?;
+        load::compare(self.saved, self.live, self.database, IS_STAGED, &isolated.schemas).await?;
         let mut notes = Vec::from_iter(constraints::validate(self.live, &relaxed).await?);
         self.analyze().await?;
         self.load_views(isolated).await?;
         self.revoke_defaults().await?;
-        notes.extend(load::not_copied(&load::not_copied_rows(self.saved, IS_STAGED).await?));
+        // The private server also has the views that have failed to load.
+        let without_rows = load::not_copied_rows(self.live, IS_STAGED).await?;
+        notes.extend(load::not_copied(&without_rows, &isolated.schemas));
         notes.extend(self.large_objects().await?);
         Ok(notes)
     }

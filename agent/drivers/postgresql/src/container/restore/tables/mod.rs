@@ -7,7 +7,9 @@ mod catalog;
 mod dependents;
 mod isolate;
 mod load;
+mod locks;
 mod replication;
+mod schemas;
 pub(super) mod switch;
 
 use super::files::{CATALOGS, Zeros};

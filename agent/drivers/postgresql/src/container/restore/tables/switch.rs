@@ -1,27 +1,27 @@
 //! Moves the staged tables into their schemas in the live database, all in one transaction.
 
 use super::catalog::{self, IS_STAGED, Object};
-use super::{connect, other_way, shown};
+use super::{connect, locks, other_way, shown};
 use crate::backup::handover::{Dependent, StagedTables};
 use crate::backup::part::{Move, PartError, is_leftover};
 use crate::backup::tables::{free_name, name_in_copy};
 use crate::container::restore::live::Primary;
+use crate::container::restore::notes::about_all;
 use crate::container::restore::{explained, is_passing};
 use crate::container::{TaskError, refused};
 use crate::sql::{Connection, Row, SqlError, identifier, literal};
-use driver_core::backup::notes::about;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Clients queue behind a lock that is only requested, so the switch gives up soon and is tried again.
 const BEGIN: &str = "BEGIN; SET LOCAL lock_timeout = '2s'";
 const USE_A_COPY: &str = "restore under another name with `--as`, and copy the rows";
 
-/// Does what the switch cannot do without, and takes it back.
+/// Does the switch, and takes it back. So a refusal, or a wait for a lock, comes while a cancellation is still harmless.
 pub(crate) async fn check(primary: &Primary<'_>, staged: &StagedTables) -> Result<(), TaskError> {
     let live = connect(primary, &staged.database).await?;
     if is_staged(&live, staged).await? {
-        live.execute(BEGIN).await?;
-        place(&live, staged).await?;
+        let watcher = connect(primary, &staged.database).await?;
+        locks::watch(&watcher, &live, begin(&live, staged)).await?;
         live.execute("ROLLBACK").await?;
     }
     Ok(())
@@ -30,12 +30,10 @@ pub(crate) async fn check(primary: &Primary<'_>, staged: &StagedTables) -> Resul
 /// Does the switch, or what an earlier attempt has left of it. Returns the notes.
 pub(crate) async fn switch(primary: &Primary<'_>, staged: &StagedTables) -> Result<Vec<String>, TaskError> {
     let live = connect(primary, &staged.database).await?;
+    let mut remedies = Vec::new();
     if is_staged(&live, staged).await? {
-        live.execute(BEGIN).await?;
-        place(&live, staged).await?;
-        for dependent in &staged.dependents {
-            add(&live, dependent).await?;
-        }
+        let watcher = connect(primary, &staged.database).await?;
+        remedies = locks::watch(&watcher, &live, begin(&live, staged)).await?;
         live.execute("COMMIT").await?;
         tracing::info!(database = staged.database, "gave the staged tables their names");
     }
@@ -43,16 +41,44 @@ pub(crate) async fn switch(primary: &Primary<'_>, staged: &StagedTables) -> Resu
     let mut violated = Vec::new();
     for Dependent { what, lookup, validation, .. } in &staged.dependents {
         if !catalog::exists(&live, lookup).await? {
-            tracing::warn!(what, "this has not returned with the tables");
-            lost.push(what);
+            lost.push(what.clone());
         } else if let Some(validation) = validation
-            && !succeeds(&live, validation, what).await?
+            && refusal(&live, validation, what).await?.is_some()
         {
-            violated.push(what);
+            violated.push(what.clone());
         }
     }
-    let notes = [about("warning: not restored:", lost), about("warning: NOT VALID, because rows fail it:", violated)];
-    Ok(notes.into_iter().flatten().collect())
+    // A missing policy changes who sees which rows, and the note has room for few names.
+    lost.sort_by_key(|what| !what.starts_with("policy "));
+    let mut notes = Vec::from_iter(about_all("warning: not restored:", &lost));
+    notes.extend(about_all("warning: NOT VALID, because rows fail it:", &violated));
+    notes.extend(remedies);
+    Ok(notes)
+}
+
+/// Does the switch up to its commit. Returns the remedy for each partition that stays detached.
+async fn begin(live: &Connection, staged: &StagedTables) -> Result<Vec<String>, TaskError> {
+    live.execute(BEGIN).await?;
+    place(live, staged).await?;
+    let mut remedies = Vec::new();
+    for dependent in &staged.dependents {
+        if let Some(error) = add(live, dependent).await?
+            && dependent.is_parent
+        {
+            remedies.push(remedy_for_detached(dependent, &error));
+        }
+    }
+    Ok(remedies)
+}
+
+fn remedy_for_detached(parent: &Dependent, error: &SqlError) -> String {
+    let attach = parent.attempts.concat();
+    if error.says("default partition") {
+        return format!(
+            "the default partition has rows in a restored partition's range: move them to the restored one, and run: {attach}"
+        );
+    }
+    format!("a restored table does not fit its parent ({error}): fix that, and run: {attach}")
 }
 
 pub(crate) async fn confirm(primary: &Primary<'_>, staged: &StagedTables) -> Result<(), TaskError> {
@@ -203,29 +229,32 @@ async fn names_in(live: &Connection, schema: &str) -> Result<BTreeSet<String>, S
     Ok(relations_in(live, schema).await?.iter().map(|row| row.text(1).to_owned()).collect())
 }
 
-/// Runs the first of a dependent's statements that the live database accepts, if any.
-async fn add(live: &Connection, dependent: &Dependent) -> Result<(), SqlError> {
+/// Runs the first of a dependent's statements that the live database accepts. Returns the last error if it accepts none.
+async fn add(live: &Connection, dependent: &Dependent) -> Result<Option<SqlError>, SqlError> {
     if dependent.attempts.is_empty() || !live.rows(&dependent.lookup).await?.is_empty() {
-        return Ok(());
+        return Ok(None);
     }
+    let mut error = None;
     for attempt in &dependent.attempts {
         live.execute("SAVEPOINT attempt").await?;
-        if succeeds(live, attempt, &dependent.what).await? {
-            return live.execute("RELEASE attempt").await;
+        error = refusal(live, attempt, &dependent.what).await?;
+        if error.is_none() {
+            live.execute("RELEASE attempt").await?;
+            break;
         }
         live.execute("ROLLBACK TO attempt; RELEASE attempt").await?;
     }
-    Ok(())
+    Ok(error)
 }
 
-/// False if the server refuses the statement for good.
-async fn succeeds(live: &Connection, statement: &str, what: &str) -> Result<bool, SqlError> {
+/// Runs the statement, and returns the error if the server refuses it for good.
+async fn refusal(live: &Connection, statement: &str, what: &str) -> Result<Option<SqlError>, SqlError> {
     match live.execute(statement).await {
-        Ok(()) => Ok(true),
+        Ok(()) => Ok(None),
         Err(error) if is_passing(&error) => Err(error),
         Err(error) => {
             tracing::warn!(%error, what, "the live database refuses this");
-            Ok(false)
+            Ok(Some(error))
         }
     }
 }
