@@ -93,6 +93,16 @@ pub(crate) struct Staged {
     pub(crate) member: String,
     /// The version of the server that has written it.
     pub(crate) version: String,
+    /// The digest of its GTID set, if it is restored data that other members can start from.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) portable_digest: Option<String>,
+}
+
+impl Staged {
+    /// Data for this member alone.
+    pub(crate) fn new(member: String, version: String) -> Self {
+        Self { member, version, portable_digest: None }
+    }
 }
 
 impl Files {

@@ -6,6 +6,7 @@ use super::files::{DICTIONARY, RESERVE};
 use super::handover::{LOADING, ORDER, Order, PROGRESS, Proof, RELAY};
 use super::selection::Part;
 use super::{Task, notes, server, snapshot};
+use crate::container::preload::is_shared;
 use crate::sql::SqlError;
 use crate::{Mysql, archive};
 use driver_core::JobContext;
@@ -14,7 +15,7 @@ use driver_core::backup::log::LogSource;
 use driver_core::backup::runner::{NO_REPLAY_NOTE, Restores, notes_of, run_task, staged_bytes};
 use driver_core::backup::single::only_member;
 use driver_core::backup::staging::{PROOF, Staging};
-use driver_core::backup::{Backup, Meter, Repository, Result, Salvage, io_failure, note_replay, with_finding};
+use driver_core::backup::{Backup, Meter, Repository, Result, Salvage, io_failure, note_replay, preload, with_finding};
 use driver_core::standby::{StandbyDriver, has_fence};
 use policies::world::version::Version;
 use protocol::backup::Failure;
@@ -153,6 +154,19 @@ impl Restores for Mysql {
 
     fn standby(&self) -> Option<&dyn StandbyDriver> {
         Some(self)
+    }
+
+    fn preload_layout(&self) -> Option<preload::Layout<'_>> {
+        Some(preload::Layout {
+            restore: staging(self),
+            preload: self.files.staging(preload::KIND),
+            live: &self.files.data_dir,
+            is_shared,
+        })
+    }
+
+    fn has_staged_portable_data(&self) -> bool {
+        self.files.staged(Reseed::Restore.word()).is_ok_and(|staged| staged.portable_digest.is_some())
     }
 }
 

@@ -4,10 +4,10 @@
 //! interrupted clone is only a staging directory without its `ready` file.
 
 use super::private::{self, PrivateServer};
-use super::{TaskError, announce, failed, installed_version, memory};
+use super::{TaskError, announce, failed, installed_version, memory, preload};
 use crate::launch::{Launch, Progress};
 use crate::live::peers::is_in_domain;
-use crate::live::read::Server;
+use crate::live::read::peer_with_sets;
 use crate::sql::{Connection, Endpoint, SqlError, account, literal};
 use crate::volume::{JOIN, Staged};
 use bootstrap::database::mysql::PORT;
@@ -31,11 +31,22 @@ const SAME_AS_DONOR: [&str; 3] = ["character_set_filesystem", "character_set_ser
 const COPIED: &str = "SELECT SUM(DATA), SUM(ESTIMATE), SUM(STAGE LIKE '%COPY' AND STATE = 'In Progress') \
     FROM performance_schema.clone_progress";
 
-/// Stages a clone for the member with this `server_uuid`. It waits for a donor, and tries the next after a failure.
+/// Stages the preload or a clone for the member with this `server_uuid`. It waits for a donor, and tries the next after a failure.
 pub(super) async fn stage(launch: &Launch, member: String) -> Result<(), TaskError> {
     let files = &launch.files;
-    let version = installed_version(launch)?.to_string();
+    let joiner = Staged::new(member, installed_version(launch)?.to_string());
     let staging = files.staging_dir(JOIN);
+    match take_preload(launch, &joiner).await {
+        Ok(true) => {
+            announce(launch, "starting from the preloaded data");
+            return Ok(());
+        }
+        Ok(false) => {}
+        Err(error) => tracing::warn!(%error, "cannot use the preloaded data"),
+    }
+    // The clone needs the room.
+    preload::discard(files)?;
+    files.staging(JOIN).clear().map_err(failed("clear", &staging))?;
     announce(launch, "preparing to clone a member");
     private::initialize(launch, RECIPIENT, &recipient_options()).await?;
     for attempt in 0.. {
@@ -43,7 +54,7 @@ pub(super) async fn stage(launch: &Launch, member: String) -> Result<(), TaskErr
         files.volume().remove_all(&staging).map_err(failed("clear", &staging))?;
         files.volume().create_directories(&staging).map_err(failed("create", &staging))?;
         let server = PrivateServer::start(launch, RECIPIENT, &recipient_options()).await?;
-        let host = await_donor(launch, &version, attempt).await;
+        let (host, _) = await_donor(launch, &joiner.version, attempt).await;
         let doing = format!("cloning {host}");
         announce(launch, &doing);
         let report = |done, total| Progress { doing: doing.clone(), done, total }.publish(&launch.config);
@@ -55,7 +66,18 @@ pub(super) async fn stage(launch: &Launch, member: String) -> Result<(), TaskErr
     }
     remove_recipient(launch)?;
     files.renumber_logs(JOIN).map_err(failed("write to", &staging))?;
-    files.mark_staged(JOIN, &Staged { member, version }).map_err(failed("write to", &staging))
+    files.mark_staged(JOIN, &joiner).map_err(failed("write to", &staging))
+}
+
+/// False if the member has no preload.
+async fn take_preload(launch: &Launch, joiner: &Staged) -> Result<bool, TaskError> {
+    let files = &launch.files;
+    let Some(preloaded) = preload::find(files)? else { return Ok(false) };
+    // The probe knows a joining member by this directory.
+    files.staging(JOIN).clear().map_err(failed("clear", &files.staging_dir(JOIN)))?;
+    let (_, peers) = await_donor(launch, &joiner.version, 0).await;
+    preload::stage(files, &preloaded, joiner, &peers)?;
+    Ok(true)
 }
 
 /// Clones the running member into `data` in the staging directory of this kind.
@@ -90,13 +112,13 @@ fn remove_recipient(launch: &Launch) -> Result<(), TaskError> {
     launch.files.volume().remove_all(&directory).map_err(failed("remove", &directory))
 }
 
-/// The `HOST:PORT` of the member to clone.
-async fn await_donor(launch: &Launch, version: &str, attempt: usize) -> String {
+/// The `HOST:PORT` of the member to clone, and all members that have answered.
+async fn await_donor(launch: &Launch, version: &str, attempt: usize) -> (String, Vec<Peer>) {
     let mut announced = String::new();
     loop {
         let (peers, failure) = find_peers(launch).await;
         let reason = match (donor(version, &peers, attempt), failure) {
-            (Ok(peer), _) => return peer.host.clone(),
+            (Ok(peer), _) => return (peer.host.clone(), peers),
             (Err(_), Some(error)) if peers.is_empty() => error.to_string(),
             (Err(refusal), _) => refusal.to_string(),
         };
@@ -132,9 +154,9 @@ async fn find_peers(launch: &Launch) -> (Vec<Peer>, Option<SqlError>) {
 
 async fn read_peer(launch: &Launch, endpoint: &Endpoint) -> Result<Peer, SqlError> {
     let mut connection = launch.access.connect(endpoint).await?;
-    let server = Server::read(&mut connection).await?;
+    let peer = peer_with_sets(&mut connection).await?;
     connection.close().await;
-    Ok(server.peer)
+    Ok(peer)
 }
 
 /// Clones the member at `host` into `target`, and ends the server. `report` gets the copied bytes and their expected total.

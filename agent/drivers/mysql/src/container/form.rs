@@ -61,7 +61,7 @@ pub(super) async fn stage(launch: &Launch) -> Result<(), TaskError> {
         server.checked(result).await?;
     }
     server.stop().await?;
-    launch.files.mark_staged(FORM, &Staged { member: new_member_id(), version }).map_err(failed("write to", &staging))
+    launch.files.mark_staged(FORM, &Staged::new(new_member_id(), version)).map_err(failed("write to", &staging))
 }
 
 fn entry_point(launch: &Launch) -> Option<PathBuf> {

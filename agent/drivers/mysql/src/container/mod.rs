@@ -6,6 +6,7 @@ pub(crate) mod config;
 mod form;
 mod memory;
 mod persisted;
+pub(crate) mod preload;
 mod private;
 pub(crate) mod replay;
 pub(crate) mod restore;

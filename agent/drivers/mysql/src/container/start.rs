@@ -174,7 +174,7 @@ mod tests {
 
         fs::write(pod.at("staged/join/data/mysql.ibd"), "x").unwrap();
         fs::write(pod.at(MAY_CLONE), "").unwrap();
-        launch.files.mark_staged(JOIN, &Staged { member: member.clone(), version: "8.4.2".to_owned() }).unwrap();
+        launch.files.mark_staged(JOIN, &Staged::new(member.clone(), "8.4.2".to_owned())).unwrap();
         provide_data(&launch).await.unwrap();
         assert!(launch.files.has_data().unwrap());
         assert_eq!(launch.files.member().unwrap(), Some(member));

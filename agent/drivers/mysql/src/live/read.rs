@@ -75,7 +75,7 @@ impl Server {
 }
 
 /// A peer with its GTID sets. They are read last, so that they include whatever the backlog no longer counts.
-pub(super) async fn peer_with_sets(connection: &mut Connection) -> Result<Peer, SqlError> {
+pub(crate) async fn peer_with_sets(connection: &mut Connection) -> Result<Peer, SqlError> {
     let mut peer = Server::read(connection).await?.peer;
     let sets = only_row(connection, "SELECT @@GLOBAL.gtid_executed, @@GLOBAL.gtid_purged").await?;
     peer.executed = parse_set(sets.text(0))?;

@@ -21,7 +21,7 @@ fn stage(files: &Files, kind: &str) -> String {
         fs::write(data.join(name), name).unwrap();
     }
     let member = new_member_id();
-    files.mark_staged(kind, &Staged { member: member.clone(), version: "8.4.2".to_owned() }).unwrap();
+    files.mark_staged(kind, &Staged::new(member.clone(), "8.4.2".to_owned())).unwrap();
     member
 }
 
@@ -108,7 +108,7 @@ fn database_with_a_name_of_the_pilots_is_refused_before_it_counts_as_staged() {
         let data = files.staging_dir("restore").join("data");
         fs::create_dir_all(data.join("pilot")).unwrap();
         fs::write(data.join(DICTIONARY), "x").unwrap();
-        let marked = files.mark_staged("restore", &Staged { member: new_member_id(), version: "8.4.2".to_owned() });
+        let marked = files.mark_staged("restore", &Staged::new(new_member_id(), "8.4.2".to_owned()));
         assert_eq!(marked.is_err(), files.is_whole_volume());
         assert_eq!(files.staged("restore").is_err(), files.is_whole_volume());
     });

@@ -16,7 +16,7 @@ mod switch;
 pub(crate) mod views;
 
 use super::private::PrivateServer;
-use super::{TaskError, failed, installed_version, memory, replay};
+use super::{TaskError, failed, installed_version, memory, preload, replay};
 use crate::backup::catalog::{Catalog, Kind};
 use crate::backup::files::RESERVE;
 use crate::backup::handover::{ORDER, Order, Proof, RELAY};
@@ -149,10 +149,16 @@ async fn prove(
         server.kill().await;
         return Ok(proof);
     }
+    let is_portable = preload::is_portable(&mut server.client).await;
+    let is_portable = server.checked(is_portable.map_err(TaskError::from)).await?;
     server.stop().await?;
     launch.files.renumber_logs(staging.kind()).map_err(failed("write to", &staging.directory()))?;
     proof.member = new_member_id();
-    let staged = Staged { member: proof.member.clone(), version: installed_version(launch)?.to_string() };
+    let staged = Staged {
+        member: proof.member.clone(),
+        version: installed_version(launch)?.to_string(),
+        portable_digest: is_portable.then(|| proof.executed.digest()),
+    };
     launch.files.mark_staged(staging.kind(), &staged).map_err(failed("write to", &staging.directory()))?;
     Ok(proof)
 }
@@ -238,7 +244,7 @@ async fn prepare_whole(saved: &mut Connection, catalog: &Catalog) -> Result<Vec<
     let sources = saved.rows(SOURCES).await?;
     saved.execute("RESET REPLICA ALL").await?;
     // A replica of the former data may have writes that the restore takes back, and MySQL would not notice. Without this GTID,
-    // which no log has, it gets error 1236.
+    // which no log has, it gets error 1236. It also tells a preload of this restore from that of another.
     saved.execute(&format!("SET GLOBAL gtid_purged = '+{}:1'", new_member_id())).await?;
     let hosts = sources.iter().map(|row| row.text(0).escape_debug().to_string());
     let lines = [
