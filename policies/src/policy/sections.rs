@@ -250,7 +250,7 @@ section! {
         rules: Vec<ScaleRule>,
     }
 
-    /// How long the coordinator waits after an operation, or after it takes over, before the next join or decommission.
+    /// How long the coordinator waits after an operation, or after it takes over, before the next join or decommission. Members return from a restore or recovery without it.
     ///
     /// Raising it slows down adding several members, including when a cluster is created. Lowering it starts the next operation while caches, hints and clients are still adapting to the previous one.
     ///

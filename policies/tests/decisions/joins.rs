@@ -72,6 +72,19 @@ fn nobody_joins_beside_a_stranger_in_the_ring() {
 }
 
 #[test]
+fn only_a_member_that_a_reseed_has_retired_joins_without_settling() {
+    for (operation, waits) in [("4-leave", true), ("4-restore-db-0", false), ("4-recover-db-0", false)] {
+        let mut world = healthy(&[0, 1, 2], 4);
+        world.quiet_for = std::time::Duration::ZERO;
+        newcomer(&mut world, 3, VolumeState::Holds(identity(3)));
+        retired(&mut world, 3, operation);
+        let plan = plan(&world);
+        assert_eq!(waits_for(&plan, Rule::Settle), waits, "{operation}");
+        assert_eq!(intent_of(&plan).is_none(), waits, "{operation}");
+    }
+}
+
+#[test]
 fn data_of_a_retired_identity_is_moved_aside_before_its_claim_is_used_again() {
     let mut world = healthy(&[0, 1, 2], 4);
     newcomer(&mut world, 3, VolumeState::Holds(identity(3)));

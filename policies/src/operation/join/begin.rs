@@ -35,7 +35,7 @@ const GUARDS: &[fn(&Context<'_>, &Candidate<'_>) -> Check] = &[
     smaller_racks_have_grown,
     copy_is_complete,
     |cx, _| guard::old_commands_expired(cx),
-    |cx, _| guard::settled(cx, cx.limits.settle),
+    has_settled,
     |cx, _| enough_serving(cx),
     |cx, _| defer_if(Rule::JoinByGrant, regroup::why_no_join(cx.world, cx.record)),
     |cx, _| guard::schema_agreed(cx.world, cx.record, None),
@@ -140,7 +140,11 @@ fn admission<'a>(cx: &Context<'a>, wanted: &PoolSizes<'_>, name: &PilotName) -> 
         return Admission::RunsAfterDecommission { report, operation };
     }
     if !report.database.wants_start {
-        let why = format!("it is {} and has not requested to join", phase_word(report.database.phase));
+        let phase = report.database.phase;
+        let why = match report.database.streaming {
+            Some(_) if phase.is_down() => "it is downloading the restored data".to_owned(),
+            Some(_) | None => format!("it is {} and has not requested to join", phase_word(phase)),
+        };
         return Admission::Skipped(Blocked::defer(Rule::JoinByGrant, why));
     }
     if wanted.exclude(world, name) {
@@ -211,6 +215,17 @@ fn retire_first<'a>(cx: &Context<'a>, down: &'a PilotName) -> Admission<'a> {
     };
     let why = format!("the database accepts no new member while {down} is down: {when}");
     Admission::Skipped(Blocked::defer(Rule::AllServing, why))
+}
+
+/// After a restore or a recovery, the cluster lacks the redundancy that it had, so its members return without a pause.
+fn has_settled(cx: &Context<'_>, candidate: &Candidate<'_>) -> Check {
+    if let Some(VolumeState::Holds(identity)) = &candidate.report.database.volume
+        && let Some(retirement) = cx.record.retired.get(identity)
+        && retirement.operation.purpose().is_reseed()
+    {
+        return Ok(());
+    }
+    guard::settled(cx, cx.limits.settle)
 }
 
 fn copy_is_complete(cx: &Context<'_>, candidate: &Candidate<'_>) -> Check {
