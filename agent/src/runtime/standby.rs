@@ -28,6 +28,8 @@ use tokio::time::{sleep, timeout};
 const FENCE_EVERY: Duration = Duration::from_secs(1);
 /// While clients wait for a hand-over.
 const HURRIED_FENCE_EVERY: Duration = Duration::from_millis(200);
+/// The switch of a restore waits for the fence and the archive, while the clients are already kept out.
+const HURRIED_CLOSING_FOR: Duration = Duration::from_secs(5);
 const STALLED_AFTER: Duration = Duration::from_secs(90);
 const STALLED: &str = "one batch of the log is taking long, as a large transaction or index does: if the source had none, check \
     the destination and the volume";
@@ -277,6 +279,7 @@ impl Shared {
         self.learn(&fence.site);
         let mut instruction = self.instruction.subscribe();
         let mut member = self.member.subscribe();
+        let mut closing_since = None;
         loop {
             let site = instruction.borrow_and_update().site.clone();
             let input = member.borrow_and_update().clone();
@@ -284,7 +287,10 @@ impl Shared {
                 problem = fence.pass(&site, &input) => problem,
                 _ = instruction.wait_for(|wanted| wanted.site != site) => continue,
             };
-            let pause = if problem.is_none() && fence.is_urgent(&input) { HURRIED_FENCE_EVERY } else { FENCE_EVERY };
+            closing_since = if input.awaits_data == Some(true) { closing_since.or(Some(Instant::now())) } else { None };
+            let is_closing = closing_since.is_some_and(|since| since.elapsed() < HURRIED_CLOSING_FOR);
+            let is_urgent = is_closing || (problem.is_none() && fence.is_urgent(&input));
+            let pause = if is_urgent { HURRIED_FENCE_EVERY } else { FENCE_EVERY };
             self.report.send_modify(|report| {
                 report.site = fence.site.clone();
                 report.fenced = fence.holds;

@@ -3,6 +3,7 @@
 import json
 import re
 import shlex
+from collections.abc import Callable
 from contextlib import closing
 from pathlib import Path
 
@@ -42,11 +43,12 @@ class Cluster(SoleSandbox):
     def restore(self, arguments: str) -> str:
         return self.command(f"pilot restore {self.name} {arguments}")
 
-    def replace(self, arguments: str) -> str:
+    def replace(self, arguments: str, when_staged: Callable[[], object] = lambda: None) -> str:
         """Restores with `--replace`, and approves that."""
         printed = self.restore(f"{arguments} --replace")
         approval = re.search(r"pilot approve [^`\n]*restore-[0-9-]+", printed)
         assert approval, printed
+        when_staged()
         self.command(approval[0])
         return printed + self.command(f"pilot backup wait {self.name}")
 

@@ -157,13 +157,15 @@ def go_back(cluster: DistantCluster, backup: str, before: Digests, figures: Figu
     figures.add("the backup", f"{listed['bytes'] / 1e6:.1f} MB of files, {stored / 1e6:.1f} MB stored")
     administrator = cluster.administrator()
 
+    # From the switch on, the bytes include those of the other members.
+    staged: list[Cost] = []
     # The application's user commits, because an administrator passes the fence.
     with (
         measuring(cluster.bucket) as cost,
         committing(cluster.name, cluster.members, lambda: cluster.logins("app"), cost) as commit,
         ThreadPoolExecutor(1) as pool,
     ):
-        restore = pool.submit(cluster.replace, f"--to {target:%FT%TZ}")
+        restore = pool.submit(cluster.replace, f"--to {target:%FT%TZ}", lambda: staged.append(cost()))
 
         def has_committed() -> bool:
             assert not (restore.done() and restore.exception()), restore.exception()
@@ -178,7 +180,7 @@ def go_back(cluster: DistantCluster, backup: str, before: Digests, figures: Figu
         complete = cost()
         restore.result()
 
-    for what, spent in [("the first commit", first), ("all members are back", complete)]:
+    for what, spent in [("the approval", *staged), ("the first commit", first), ("all members are back", complete)]:
         figures.add(f"going back, until {what}", f"{spent}, {spent.downloaded / stored:.1%} of the stored backup")
     figures.add("until all members are back, against the first commit", f"{complete.seconds / first.seconds:.2f}")
     with ThreadPoolExecutor() as pool:

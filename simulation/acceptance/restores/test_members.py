@@ -1,6 +1,5 @@
 """After a full restore, the other members get exactly the restored data, and need no clone for that."""
 
-import re
 from contextlib import closing
 
 import pytest
@@ -78,11 +77,7 @@ def test_members_start_from_their_preloads(cluster: Cluster, backup: str) -> Non
 
 def test_members_clone_if_the_patch_is_lost(cluster: Cluster, backup: str) -> None:
     before = logged(cluster, PRELOADED)
-    approval = re.search(r"pilot approve [^`\n]*restore-[0-9-]+", cluster.restore(f"{backup} --replace"))
-    assert approval
-    max(cluster.directory.glob("backups/*/*/manifests/*-preload/*")).unlink()
-    cluster.command(approval[0])
-    cluster.command(f"pilot backup wait {cluster.name}")
+    cluster.replace(backup, lambda: max(cluster.directory.glob("backups/*/*/manifests/*-preload/*")).unlink())
     await_keys(cluster, [1])
     assert logged(cluster, PRELOADED) == before
 

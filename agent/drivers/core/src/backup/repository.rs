@@ -9,8 +9,9 @@ use super::store::Store;
 use super::{Result, StorageArgs};
 use futures_util::future::try_join_all;
 use policies::job::backup::request::check_name;
-use protocol::backup::{Assignment, Failure, LATEST};
+use protocol::backup::{Assignment, BackupTask, Failure, LATEST};
 use protocol::cause::bad_object;
+use protocol::restore::RestoreStep;
 use protocol::restore::log_target::LogTarget;
 use serde::Serialize;
 use std::io::{BufReader, BufWriter, Read, Write};
@@ -130,6 +131,11 @@ impl Repository {
             None => self.homes(cluster).await?,
         };
         let backup = self.find(&homes, name).await?;
+        // The plan has found the way through the log, which takes many requests. The replay checks it again.
+        let is_planned = matches!(work, BackupTask::Restore { .. }) && task.restore_step() > Some(RestoreStep::Plan);
+        if is_planned && name != LATEST {
+            return self.check_key(&backup).map(|()| backup);
+        }
         match work.log_target()? {
             Some(LogTarget::Time(target)) => self.find_base(&backup.home, name, target).await,
             Some(LogTarget::Before(mark)) => self.find_base_before(&backup.home, name, mark).await,

@@ -43,7 +43,11 @@ pub async fn download(settings: &BackupSettings, layout: &Layout<'_>, order: &Or
     let own = Repository::open(&settings.storage)?;
     let source = Repository::open(settings.storage_for(&order.work))?;
     let home = format!("{}/{}", settings.cluster, order.cluster);
-    assemble(&own, &source, &patch(&own, &home, &patch_name(&order.task)), layout, meter).await
+    let name = patch_name(&order.task);
+    if own.store.names(&format!("{home}/manifests/{name}")).await?.is_empty() {
+        return Err(Failure::permanent("the first member has not uploaded its changed files, and its log says why"));
+    }
+    assemble(&own, &source, &patch(&own, &home, &name), layout, meter).await
 }
 
 /// A patch has no marker in the destination.
