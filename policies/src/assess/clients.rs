@@ -1,11 +1,11 @@
 //! Whether the clients of a member that is about to stop have finished, and where new ones go.
 
 use super::primary;
-use crate::reconcile::routing::withholds_label;
 use crate::world::{Context, ObservedState};
 use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
 use protocol::primary::RoleLabel;
+use protocol::record::entry::Entry;
 use protocol::record::{ClusterState, OperationKind};
 use protocol::time::Timestamp;
 use std::collections::BTreeMap;
@@ -41,6 +41,18 @@ pub fn labelled_primary(world: &ObservedState) -> Option<&PilotName> {
     let mut labelled = world.pods.iter().filter(|(_, pod)| pod.role == Some(RoleLabel::Primary));
     let (name, _) = labelled.next()?;
     labelled.next().is_none().then_some(name)
+}
+
+/// Whether a pod must stay out of the Services. Before a hand-over, the primary may still refuse its fence.
+pub(crate) fn withholds_label<L>(cx: &Context<'_, L>, name: &PilotName) -> bool {
+    let report = cx.world.admin(name).and_then(|report| report.standby.as_ref());
+    if !Entry::SITE.is_readable(cx.record) {
+        // Only the members' own copies can tell. A site that serves must still fail over, and a closed one must not open.
+        let is_fenced = report.is_some_and(|report| report.fenced || report.site.is_fenced());
+        return is_fenced || cx.world.pods.values().all(|pod| pod.role.is_none());
+    }
+    let site = &cx.record.jobs.site;
+    site.is_fenced() && (site.successor.is_none() || report.is_none_or(|report| report.fenced))
 }
 
 /// The pods that the write Service leads to. `None` if it should lead nowhere, as in a standby, or the database has no primary.

@@ -3,6 +3,7 @@
 //! No data depends on the label, because a deposed primary cannot commit. So a pod keeps its label while its pilot cannot tell:
 //! restarting a pilot must not take its database out of a Service.
 
+use crate::assess::clients::withholds_label;
 use crate::assess::{agents, down, primary};
 use crate::guard;
 use crate::plan::{Action, Plan, Rule, Verdict};
@@ -12,7 +13,6 @@ use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
 use protocol::primary::{ROLE_LABEL, RoleLabel};
 use protocol::record::OperationKind;
-use protocol::record::entry::Entry;
 
 /// Changes one label. The former primary loses its label before the new one gets it, unless that one holds its logins. Then the
 /// order is reversed, so that the write Service is never empty.
@@ -66,18 +66,6 @@ pub(crate) fn follow(cx: &Context<'_>, plan: &mut Plan) -> Result<Option<Plan>, 
         return Ok(Some(plan.clone().act(action, name, Rule::DriftCorrected, fact)));
     }
     Ok(None)
-}
-
-/// Whether a pod must stay out of the Services. Before a hand-over, the primary may still refuse its fence.
-pub(crate) fn withholds_label<L>(cx: &Context<'_, L>, name: &PilotName) -> bool {
-    let report = cx.world.admin(name).and_then(|report| report.standby.as_ref());
-    if !Entry::SITE.is_readable(cx.record) {
-        // Only the members' own copies can tell. A site that serves must still fail over, and a closed one must not open.
-        let is_fenced = report.is_some_and(|report| report.fenced || report.site.is_fenced());
-        return is_fenced || cx.world.pods.values().all(|pod| pod.role.is_none());
-    }
-    let site = &cx.record.jobs.site;
-    site.is_fenced() && (site.successor.is_none() || report.is_none_or(|report| report.fenced))
 }
 
 /// Whether this member's decommission is open and can go on. One that is held up may be the only replica left for reads.
