@@ -210,9 +210,10 @@ pub(crate) fn requested_or_refused<'a>(cx: &Context<'a>) -> (PoolSizes<'a>, Opti
     (all(refused.as_ref().map_or(asked, |refused| refused.instead)), refused)
 }
 
-/// All members, and the names under which others are to take the place of some that were given up.
+/// All members, the names under which others are to take the place of some that were given up, and the first member of a reseed.
 pub(crate) fn with_whom_is_replaced(record: &ClusterState) -> impl Iterator<Item = &PilotName> {
-    let replaces = record.intent.as_ref().filter(|intent| intent.kind.replaces().is_some());
+    let replaces = record.intent.as_ref();
+    let replaces = replaces.filter(|intent| intent.kind.replaces().is_some() || intent.kind.reseed().is_some());
     let replaces = replaces.map(|intent| &intent.kind.subject().name);
     record.members.keys().chain(record.given_up.keys()).chain(replaces)
 }

@@ -355,6 +355,20 @@ fn recovery_stops_all_survivors_before_it_starts_one() {
 }
 
 #[test]
+fn first_member_of_a_reseed_gets_its_pod_back_after_a_scale_in() {
+    let mut cluster = Cluster::without_majority();
+    cluster.approves(4, RECOVERY);
+    cluster.admin(4).staged = Some(OperationId::new(RECOVERY));
+    cluster.write();
+    cluster.world.set.replicas = 4;
+    cluster.world.pods.remove(&name(4));
+    cluster.world.pilots.remove(&name(4));
+    let plan = cluster.plan();
+    let Some(policies::plan::Action::Scale(_, size)) = &plan.act else { panic!("no scaling: {plan:?}") };
+    assert_eq!((size.now, size.wanted), (5, 4));
+}
+
+#[test]
 fn staged_restore_goes_straight_to_its_approval_or_last_check() {
     for (action, next) in [(Action::Restore, RestoreStep::Recheck), (Action::Replace, RestoreStep::Approval)] {
         let mut cluster = Cluster::after_step(action, RestoreStep::Fetch);
