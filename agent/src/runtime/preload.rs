@@ -17,6 +17,8 @@ use steps::effect::{LocalAct, StartAs};
 use tokio::sync::{Mutex, oneshot, watch};
 
 const PROGRESS_EVERY: Duration = Duration::from_secs(1);
+/// The member has no data meanwhile, so a download that is slower than this gives way to a clone.
+const LEAST_PER_MINUTE: u64 = 2 << 30;
 
 /// The preloads of this process.
 pub(super) struct Preloads {
@@ -123,6 +125,7 @@ impl Member {
             tokio::select! {
                 result = meter.watch(PROGRESS_EVERY, report, download) => result,
                 _ = aborted => Err(Failure::transient("it was interrupted")),
+                () = too_slow(&meter) => Err(Failure::transient("the download is too slow")),
             }
         });
         if result.is_err() {
@@ -142,6 +145,18 @@ impl Member {
         };
         if let Ok(Err(error)) = tokio::task::spawn_blocking(tidy).await {
             tracing::warn!(%error, "cannot remove the preloaded data");
+        }
+    }
+}
+
+async fn too_slow(meter: &Meter) {
+    loop {
+        let (before, _) = meter.progress();
+        tokio::time::sleep(Duration::from_secs(60)).await;
+        let (done, total) = meter.progress();
+        let gained = done.saturating_sub(before);
+        if gained < LEAST_PER_MINUTE && gained <= total.saturating_sub(done) {
+            return;
         }
     }
 }
@@ -173,6 +188,20 @@ mod tests {
     use protocol::id::{ClusterId, DatabaseIdentity, Uid};
     use protocol::record::Retirement;
     use std::collections::BTreeMap;
+
+    #[tokio::test(start_paused = true)]
+    async fn slow_download_is_given_up_unless_it_is_nearly_done() {
+        const GIB: u64 = 1 << 30;
+        for (gained, total, gives_up) in [(GIB, 9 * GIB, true), (3 * GIB, 9 * GIB, false), (GIB, GIB + 1, false)] {
+            let meter = Meter::new(None);
+            let watching = tokio::time::timeout(Duration::from_secs(90), too_slow(&meter));
+            let downloading = async {
+                tokio::time::sleep(Duration::from_secs(1)).await;
+                meter.set(gained, total);
+            };
+            assert_eq!(tokio::join!(watching, downloading).0.is_ok(), gives_up, "{gained} of {total}");
+        }
+    }
 
     #[test]
     fn preload_is_outdated_by_a_later_restore_or_recovery() {

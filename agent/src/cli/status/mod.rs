@@ -504,7 +504,8 @@ pub(super) fn notes(state: &StateDocument, admin: &AdminView, member: &MemberSta
             None => {}
         }
         if let Some(progress) = &database.streaming {
-            notes.push(format!("streamed {} of {}", bytes(progress.done), bytes(progress.total)));
+            let verb = if database.phase.is_down() { "preloading the restored data:" } else { "streamed" };
+            notes.push(format!("{verb} {} of {}", bytes(progress.done), bytes(progress.total)));
         }
         if database.schema_agreed == Some(false) {
             notes.push("schema not yet agreed".to_owned());

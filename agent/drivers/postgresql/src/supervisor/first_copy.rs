@@ -21,7 +21,7 @@ use election::gate::Upstream;
 use std::net::IpAddr;
 use std::time::Duration;
 
-/// A standby creates the slot for a new member once its pilot has heard of it.
+/// A standby creates the slot for a new member once their pilots have heard of each other.
 const SLOT_WITHIN: Duration = Duration::from_secs(5);
 const ASK_EVERY: Duration = Duration::from_millis(100);
 
@@ -79,11 +79,14 @@ pub(super) async fn find_standby(
 
 /// Only that standby's volume has this member's slot, whichever server has taken its address.
 async fn confirm(server: &Server, standby: VoterId) -> Result<IpAddr, TaskError> {
+    let pace = Pace::new();
+    while server.address(standby).is_none() && pace.elapsed() < SLOT_WITHIN {
+        tokio::time::sleep(ASK_EVERY).await;
+    }
     let address = server.address(standby).ok_or_else(|| refused("its address is not known"))?;
     let connection = server.launch.access.member(address).await?;
     let slot = literal(&server.me.slot_name(standby));
     let query = format!("SELECT 1 FROM pg_replication_slots WHERE slot_name = {slot} AND pg_is_in_recovery()");
-    let pace = Pace::new();
     while connection.rows(&query).await?.is_empty() {
         if pace.elapsed() > SLOT_WITHIN {
             return Err(refused(format!("the server at {address} has no slot for this member")));

@@ -122,7 +122,7 @@ pub enum Work {
     #[display("catching up after a rewind")]
     CatchUp,
     /// Copying or installing a base backup.
-    #[display("cloning the primary")]
+    #[display("cloning a member")]
     Clone,
     /// Shutting down for a switchover.
     #[display("stopping for a switchover")]

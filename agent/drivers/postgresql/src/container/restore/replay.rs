@@ -41,6 +41,8 @@ pub(super) async fn recover(launch: &Launch, kind: &str, end: Position) -> Resul
         ("hot_standby", "off"),
         // The server then reads `pg_wal` alone.
         ("restore_command", "false"),
+        // The other members would preload the spare segments.
+        ("wal_recycle", "off"),
         ("recovery_target_timeline", timeline.as_str()),
         ("max_prepared_transactions", max_prepared.as_str()),
     ];

@@ -11,7 +11,8 @@ pub(crate) fn create(followers: usize) -> String {
     format!("SELECT pg_create_physical_replication_slot('{PREFIX}{followers}', true)")
 }
 
-/// Its name, once all members stream. If they never return, it goes before it raises a condition.
+/// Its name, once all members stream. If some never return, as after a scale-in, it goes after a day, or before it raises a
+/// condition.
 pub(super) fn spent(survey: &Survey) -> Option<&str> {
     let (slot, followers) = survey.slots.iter().find_map(|slot| {
         let followers: usize = slot.name.strip_prefix(PREFIX)?.parse().ok()?;
@@ -21,7 +22,8 @@ pub(super) fn spent(survey: &Survey) -> Option<&str> {
     let kept = survey.reached.zip(slot.restart).map_or(0, |(reached, restart)| reached.0.saturating_sub(restart.0));
     let is_too_large = slot.is_invalidated || kept > survey.cap.unwrap_or(ASSUMED_CAP) / 3;
     let follows_another = survey.is_standby && survey.is_streaming;
-    (streaming >= followers || is_too_large || follows_another).then_some(slot.name.as_str())
+    (streaming >= followers || is_too_large || follows_another || survey.has_run_for_a_day)
+        .then_some(slot.name.as_str())
 }
 
 #[cfg(test)]
@@ -41,6 +43,7 @@ mod tests {
         assert_eq!(spent(&restored(1, 300)), None);
         assert_eq!(spent(&restored(2, 300)), Some("pilotmesh_preload_2"));
         assert_eq!(spent(&restored(0, 301)), Some("pilotmesh_preload_2"));
+        assert!(spent(&Survey { has_run_for_a_day: true, ..restored(1, 0) }).is_some());
     }
 
     #[test]

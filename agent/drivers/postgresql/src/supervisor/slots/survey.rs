@@ -9,7 +9,7 @@ const SERVER: &str = "SELECT pg_is_in_recovery(), \
     CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_flush_lsn() END, \
     pg_size_bytes(current_setting('max_slot_wal_keep_size')), \
     EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming'), \
-    current_setting('server_version_num')::int / 10000";
+    current_setting('server_version_num')::int / 10000, pg_postmaster_start_time() < now() - interval '1 day'";
 /// The columns that exist from 17 on are read as JSON.
 const SLOTS: &str = "SELECT slot_name, slot_type = 'logical', active, temporary, restart_lsn, \
     wal_status = 'lost' OR j->>'invalidation_reason' IS NOT NULL, (j->>'failover')::bool, (j->>'synced')::bool, \
@@ -82,6 +82,7 @@ pub(crate) struct Survey {
     pub(super) lacks_failover_slots: bool,
     /// True before 16.
     pub(super) lacks_standby_decoding: bool,
+    pub(super) has_run_for_a_day: bool,
     pub(super) slots: Vec<Listed>,
     /// On a standby, where its primary's timeline begins.
     pub(super) fork: Option<Lsn>,
@@ -99,6 +100,7 @@ impl Survey {
             is_streaming: server.flag(3),
             lacks_failover_slots: major.is_some_and(|major| major < 17),
             lacks_standby_decoding: major.is_some_and(|major| major < 16),
+            has_run_for_a_day: server.flag(5),
             slots,
             fork: None,
         })
