@@ -229,9 +229,11 @@ fn invert_chunks(directory: &Path) -> io::Result<usize> {
     let mut count = 0;
     for entry in fs::read_dir(directory)? {
         let path = entry?.path();
+        // A verification may be writing such a mark, under a temporary name.
+        let is_mark = path.to_string_lossy().contains(".damaged");
         if path.is_dir() {
             count += invert_chunks(&path)?;
-        } else if is_of_chunks && fs::metadata(&path)?.len() > 0 {
+        } else if is_of_chunks && !is_mark {
             let mut bytes = fs::read(&path)?;
             let middle = bytes.len() / 2;
             bytes[middle] ^= 0xff;
