@@ -19,7 +19,7 @@ const IS_BOUND_TO_MEMBER: &str = "SELECT @@innodb_redo_log_encrypt OR @@innodb_u
 /// Why a member clones although it has a preload.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 enum Unusable {
-    #[error("it is encrypted, has tablespaces outside the data directory, or was staged by an older pilot")]
+    #[error("it is encrypted, or has tablespaces outside the data directory")]
     NotPortable,
     #[error("it is for MySQL {staged}, but a member runs {found}")]
     OtherVersion { staged: String, found: String },
